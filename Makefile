@@ -58,7 +58,7 @@ run: build ## three nodes on this machine, with a sample network and the page, u
 	bin/leasehold dev --sample
 
 screenshot: packages ## docs/ui.png, from the page of make run; with SCREENSHOTS=DIR also every kind of page, light, dark and on a phone
-	PICTURE="$(CURDIR)/docs/ui.png" SCREENSHOTS="$(abspath $(SCREENSHOTS))" CGO_ENABLED=0 $(GO) test -C $(BROWSER) -count=1 -v -run '^(TestPicture$(if $(SCREENSHOTS),|TestPage))$$'
+	PICTURE="$(CURDIR)/docs/ui.png" SCREENSHOTS="$(abspath $(SCREENSHOTS))" CGO_ENABLED=0 $(GO) test -C $(BROWSER) -count=1 -v -run '^(TestPicture$(if $(SCREENSHOTS),|TestPage|TestHelpDesk))$$'
 
 demo: build ## a three-node cluster on this machine, fed, asked, killed and asked again
 	./bin/leasehold demo

@@ -2,6 +2,7 @@ package systemtest
 
 import (
 	"encoding/json"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -75,6 +76,8 @@ func TestFind(t *testing.T) {
 	errtest.Must(t, c.Nodes[1].Kill())
 	says(0, "it is from the copy of node3, which is ", "find", "0200.0000.0001")
 	says(0, `"stale_seconds":`, "find", "0200.0000.0001", "--json")
+	says(0, "2001:db8:1000::1", "find", "--relay", "bng-7")
+	startUI(t, "--cluster", c.Nodes[2].GRPC).get("leases?relay=bng-7&format=csv", http.StatusUnprocessableEntity, "No leader has confirmed")
 
 	// After a start alone, the leases are only in the node's log.
 	errtest.Must(t, c.Nodes[2].Kill())

@@ -120,7 +120,10 @@ func TestWhoSeesThePage(t *testing.T) {
 				t.Errorf("%s shows the lease", path)
 			}
 		}
+		v.get("leases?relay=::1", http.StatusForbidden, "may not show customers")
 		v.get("nodes", http.StatusOK, "node1")
+		r.run("alice", r.GRPC(), "revoked the certificate", "tls", "revoke", r.path("wall.pem"))
+		v.get("nodes", http.StatusServiceUnavailable, "<h1>The cluster refuses this page&#39;s certificate")
 	})
 	t.Run("behind a proxy", func(t *testing.T) {
 		dir, err := os.MkdirTemp("", "ui") // the path of a socket must be short
@@ -182,6 +185,12 @@ func atADesk(t *testing.T, r *revoking, v *visitor) {
 	r.run("alice", r.GRPC(), "version 1", "relays", "add", "a&b <7>", "2001:db8:7::1")
 	v.get("search?q="+url.QueryEscape("a&b <7>"), http.StatusOK, "a&amp;b &lt;7&gt; has not asked lately")
 	v.get("search?q="+url.QueryEscape("A&B"), http.StatusOK, "From the DHCP server to this relay")
+	v.get("leases?relay="+url.QueryEscape("a&b <7>"), http.StatusOK, "a&amp;b &lt;7&gt; has 1 lease of 1 customer")
+	v.get("leases?relay=nobody&format=csv", http.StatusNotFound, "No relay is called nobody")
+	if csv := v.get("search?q=nobody&format=csv", http.StatusOK, "lease,"); strings.Count(csv, "\n") != 1 {
+		t.Errorf("the export of no match:\n%s", csv)
+	}
+	v.get("findings?format=csv", http.StatusUnprocessableEntity, "has no CSV")
 	v.get("search?q=2001:db8:7::1", http.StatusOK, "Relay a&amp;b")
 	v.get("rule?id=no-quorum", http.StatusOK, "LeaseholdNoQuorum")
 	v.get("sources?format=json", http.StatusOK, `"No source is well"`) // the page may have seen the agent that pushed

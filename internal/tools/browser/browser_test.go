@@ -175,7 +175,7 @@ type look struct {
 	width, height int64
 }
 
-var light, dark, phone = look{"light", "light", 1280, 800}, look{"dark", "dark", 1280, 800}, look{"phone", "light", 390, 844}
+var light, dark, phone = look{"light", "light", 1280, 800}, look{"dark", "dark", 1280, 800}, look{"phone", "dark", 390, 844}
 
 func (b *browser) wear(l look) {
 	b.t.Helper()

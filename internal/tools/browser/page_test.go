@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -62,11 +61,10 @@ type scene struct {
 	leaseFile     string
 }
 
-// TestPage takes one cluster and one browser through a bad night: each step needs those before it.
-func TestPage(t *testing.T) {
+// newScene starts a cluster with an archive, its page, and a browser.
+func newScene(t *testing.T, nodes int, set ...string) *scene {
 	chromium := findChromium(t)
-	c, err := localcluster.New(localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: 3,
-		Set: []string{`requestors=[{name: loopback, prefixes: ["::1/128"], query_types: [relay-id]}]`}})
+	c, err := localcluster.New(localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: nodes, Set: set})
 	errtest.Must(t, err)
 	t.Cleanup(func() {
 		for _, n := range c.Nodes {
@@ -82,7 +80,12 @@ func TestPage(t *testing.T) {
 	s := &scene{cluster: c, server: start(t, "ui", "--no-open", "--history", history, "--cluster", strings.Join(c.GRPC(), ","))}
 	s.browser = newBrowser(t, chromium, s.server.address(t))
 	s.axe = fetchAxe(t)
+	return s
+}
 
+// TestPage takes one cluster and one browser through a bad night: each step needs those before it.
+func TestPage(t *testing.T) {
+	s := newScene(t, 3, `requestors=[{name: loopback, prefixes: ["::1/128"], query_types: [relay-id]}]`)
 	s.tour("empty", map[string]string{"overview": "", "relays": "relays", "sources": "sources"})
 	s.becomesHealthy()
 	s.findsByEachKindOfText()
@@ -93,6 +96,7 @@ func TestPage(t *testing.T) {
 	s.tour("healthy", parts)
 	s.showsTroubleWithoutReload()
 	s.staysAndLeadsOn()
+	s.followLinks("")
 	s.tour("trouble", lists)
 	s.tour("trouble", map[string]string{"relay": parts["relay"], "client": parts["client"], "nobody": parts["nobody"]})
 	s.needsNoQuorum()
@@ -128,7 +132,7 @@ func (s *scene) findsByEachKindOfText() {
 	} {
 		s.search(typed, "miller has 2 leases", "2001:db8:a000:100::/56", "pon 1/3/12")
 	}
-	s.search("olt-3", "4 clients match")
+	s.search("olt-3", "4 customers match")
 	s.search("bng-7", "From the DHCP server to this relay")
 }
 
@@ -206,13 +210,11 @@ func (s *scene) staysAndLeadsOn() {
 	)
 	queue, seen := []string{"", parts["client"], parts["search"]}, map[string]bool{}
 	for ; len(queue) > 0; queue = queue[1:] {
-		page, err := url.Parse(queue[0])
-		errtest.Must(s.t, err)
-		kind := fmt.Sprint(page.Path, slices.Sorted(maps.Keys(page.Query())), page.Query().Get("format"))
+		kind := s.kindOf(queue[0])
 		if seen[kind] {
 			continue
 		}
-		if seen[kind] = true; page.Query().Has("format") { // no page, but a file
+		if seen[kind] = true; strings.Contains(queue[0], "format=") { // no page, but a file
 			ok, err := run(s.browser, chromedp.Evaluate[bool](fmt.Sprintf(`fetch(%q).then(r => r.ok)`, s.base+queue[0]), chromedp.EvalAwaitPromise))
 			if !ok {
 				s.t.Errorf("%s cannot be fetched: %v", queue[0], err)
@@ -265,6 +267,7 @@ func (s *scene) needsNoQuorum() {
 	until(s.t, "the nodes are shown", func() error { return s.has(".flow", "node1", "node2", "does not answer") })
 	s.inspect("no-quorum-overview")
 	s.search("miller", "2001:db8:a000:100::/56", "from the copy of node1")
+	errtest.Must(s.t, s.is(`document.querySelector("[data-copy]").dataset.copy.includes("No leader has confirmed")`))
 	s.inspect("no-quorum-client")
 }
 

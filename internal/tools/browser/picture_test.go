@@ -37,7 +37,7 @@ func TestPicture(t *testing.T) {
 	relay, err := run(b, chromedp.Evaluate[string](`document.querySelector("tbody a").getAttribute("href")`))
 	errtest.Must(t, err)
 	b.tour("sample", map[string]string{"relay": relay, "client": "search?q=2001:db8:1000::1001", "search": "search?q=miller-1", "client-ipv4": "search?q=100.64.7.12",
-		"search-relays": "search?q=bng", "then": fmt.Sprint("search?q=100.64.7.12&at=", time.Now().Unix()-30)})
+		"leases": "leases?relay=bng-4", "search-relays": "search?q=bng", "then": fmt.Sprint("search?q=100.64.7.12&at=", time.Now().Unix()-30)})
 
 	var cluster localcluster.Cluster
 	described, err := os.ReadFile(filepath.Join(dir, "cluster.json"))

@@ -52,6 +52,7 @@ type Gap struct {
 	From   int64  `json:"from"`
 	Until  int64  `json:"until"`
 	Reason string `json:"reason"`
+	Source string `json:"-"` // the only source whose leases may be missing; empty: any
 }
 
 // FormatTime formats seconds since 1970 as RFC 3339 in UTC.

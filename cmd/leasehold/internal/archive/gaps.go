@@ -197,8 +197,16 @@ func (s *search) listGaps(gaps []gap) (out []Gap) {
 		if g.until == never {
 			g.until = s.late
 		}
-		out = append(out, Gap{g.from / 1000, (g.until + 999) / 1000, g.reason})
+		out = append(out, Gap{g.from / 1000, (g.until + 999) / 1000, g.reason, strings.TrimPrefix(g.source, anySource)})
 	}
 	slices.SortStableFunc(out, func(a, b Gap) int { return cmp.Compare(a.From, b.From) })
-	return slices.Compact(out)
+	for i := len(out) - 1; i > 0; i-- {
+		if a, b := &out[i-1], out[i]; a.From == b.From && a.Until == b.Until && a.Reason == b.Reason {
+			if a.Source != b.Source {
+				a.Source = ""
+			}
+			out = slices.Delete(out, i, i+1)
+		}
+	}
+	return out
 }

@@ -6,7 +6,7 @@ import (
 )
 
 func TestBridgedGapsGiveOneRemark(t *testing.T) {
-	gaps := []Gap{{10, 12, "short"}, {20, 50, "long"}, {55, 56, "short"}}
+	gaps := []Gap{{10, 12, "short", ""}, {20, 50, "long", ""}, {55, 56, "short", ""}}
 	for n, want := range map[int]string{
 		1: "missing from 1970-01-01T00:00:10Z to 1970-01-01T00:00:12Z: short.",
 		3: "in 3 gaps between 1970-01-01T00:00:10Z and 1970-01-01T00:00:56Z; the longest is from 1970-01-01T00:00:20Z to 1970-01-01T00:00:50Z: long.",

@@ -37,6 +37,11 @@ func RefusesCertificate(err error) bool {
 	return err != nil && strings.Contains(err.Error(), adviceCertificateRejected)
 }
 
+// CertificateHasEnded reports whether a call has failed because the command's certificate has ended.
+func CertificateHasEnded(err error) bool {
+	return err != nil && strings.Contains(err.Error(), adviceOwnExpired)
+}
+
 // closedAtOnceMessage begins the error about a node that closes a connection before it has sent anything.
 const closedAtOnceMessage = "the node ended the connection at once"
 

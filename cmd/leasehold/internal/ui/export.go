@@ -5,32 +5,32 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// refuseExport returns an error page if a CSV export of the clients would lack leases. Otherwise it returns nil.
-func refuseExport(clients []clientinfo.Client, cutShort string) *page {
-	if slices.ContainsFunc(clients, func(c clientinfo.Client) bool { return c.LeftOut > 0 && len(c.Ended) == 0 }) { // a search leaves out ended leases first
-		cutShort = "a client has more leases than a search returns"
+// exportPage returns the page whose CSV has a row for each lease in force of the clients. It refuses an export that may lack leases.
+func exportPage(clients []clientinfo.Client, answer *adminv1.FindResponse) *page {
+	const anyNumber = " To export any number of leases, use leasehold bindings --csv, with --link or --relay."
+	refuse := func(why string) *page {
+		return &page{Verdict: newVerdict(unknown, "The export would not be complete", why), status: http.StatusUnprocessableEntity}
 	}
-	if cutShort == "" {
-		return nil
+	switch {
+	case answer.GetCutShort() != "":
+		return refuse("The search was cut short: " + answer.GetCutShort() + "." + anyNumber)
+	case slices.ContainsFunc(clients, lacksLeases):
+		return refuse("A client has more leases than a search returns." + anyNumber)
+	case answer.GetStale():
+		return refuse(unconfirmedSentence(answer) + " To export that copy, use leasehold bindings --csv --consistent=false.")
 	}
-	return &page{status: http.StatusUnprocessableEntity, Verdict: newVerdict(unknown, "The export would not be complete",
-		"The search was cut short: "+cutShort+". To export any number of leases, use leasehold bindings --csv, with --link or --relay-id.")}
-}
-
-// leasesExport returns the table for a CSV export. It has one row for each current lease of the clients.
-func leasesExport(clients []clientinfo.Client) *table {
 	t := &table{Head: []string{"Lease", "Valid seconds", "DUID", "Host name", "Link", "Source", "Relay", "Interface-id", "Remote-id"}}
 	for _, c := range clients {
-		for _, l := range slices.Concat(c.Prefixes, c.Addresses) {
-			path := c.Path
-			if l.Path != nil {
-				path = l.Path
-			}
-			port, remoteID := path.Line()
-			t.add(text(l.Address+l.Prefix), count(uint64(l.Valid)), text(c.ID()), text(c.HostName), text(c.Link), text(l.Source), relayCell(path), text(port), text(remoteID))
+		for _, l := range c.InForce() {
+			t.add(text(l.Address+l.Prefix), count(uint64(l.Valid)), text(c.ID()), text(c.HostName), text(c.Link), text(l.Source), relayCell(l.Through),
+				text(l.Through.Port()), text(l.Through.RemoteID()))
 		}
 	}
-	return t
+	return &page{Verdict: newVerdict(note, formatCount(len(t.Rows), "lease", "leases"), ""), export: t}
 }
+
+// lacksLeases reports whether an answer may lack leases in force of a client. A search leaves out ended leases first.
+func lacksLeases(c clientinfo.Client) bool { return c.LeftOut > 0 && len(c.Ended) == 0 }

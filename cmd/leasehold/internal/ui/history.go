@@ -5,10 +5,14 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
+	"github.com/leasehold/leasehold/internal/typed"
 )
 
 // askArchive searches the archive for leases at the given time, or at all times if that time is zero. Call it only after a node has answered the
@@ -39,7 +43,7 @@ func (s *Server) searchAt(r *request, words string) *page {
 	} else if err != nil {
 		return &page{Verdict: newVerdict(unknown, "The archive cannot be read", err.Error()), status: http.StatusServiceUnavailable}
 	}
-	is, summary, remarks := good, found.Summary(), found.Remarks()
+	is, summary := good, found.Summary()
 	switch {
 	case found.Verdict == archive.NotRecorded:
 		is = unknown
@@ -48,25 +52,22 @@ func (s *Server) searchAt(r *request, words string) *page {
 	case found.Verdict == archive.Nobody:
 		is = note
 	}
-	p := &page{Verdict: newVerdict(is, found.Asked+": "+summary, "At "+archive.FormatTime(found.At)+". "+joinSentences(remarks...)), History: &found,
+	p := &page{Verdict: newVerdict(is, found.Asked+": "+summary, "At "+archive.FormatTime(found.At)+"."), Notes: safeLines(strings.Join(found.Remarks(), "\n")), History: &found,
 		Actions: []cell{link("Now and all times", r.href("at", ""))}}
-	p.Tables = slices.DeleteFunc([]*table{holdersTable("At that time", found.Holders), holdersTable("Just before or after", found.Near),
-		holdersTable("Leads: not proven", found.Leads)},
+	names := relayNames(r, nil)
+	p.Tables = slices.DeleteFunc([]*table{holdersTable("At that time", found.Holders, names), holdersTable("Just before or after", found.Near, names),
+		holdersTable("Leads: not proven", found.Leads, names)},
 		func(t *table) bool { return len(t.Rows) == 0 })
 	return p
 }
 
-// addHistory adds tables with the archive's leases that match the search text (words). If the page shows one client, it also adds that client's
-// archived leases.
-func (s *Server) addHistory(r *request, p *page, words string) {
-	if s.cfg.History == "" || r.format() == "csv" {
+// addHistory adds a table with the archive's leases for each question. It skips a client whose leases an earlier table has.
+func (s *Server) addHistory(r *request, p *page, questions []string) {
+	if s.cfg.History == "" {
 		return
 	}
-	questions := []string{words}
-	if len(p.Clients) > 0 && isOneCustomer(p.Clients) {
-		questions = append(questions, p.Clients[0].ID())
-	}
 	var shown []archive.Holder
+	names := relayNames(r, p.Clients)
 	for _, question := range questions {
 		found, err := s.askArchive(r.ctx, question, time.Time{})
 		if errors.Is(err, archive.ErrNoAddress) {
@@ -81,17 +82,55 @@ func (s *Server) addHistory(r *request, p *page, words string) {
 		if !news && found.OfClient {
 			continue
 		}
-		t := holdersTable(map[bool]string{true: "Who has had ", false: "All leases of "}[!found.OfClient]+found.Asked, found.Holders)
-		t.Below = joinSentences(t.Below, text(joinSentences(found.Remarks()...)).Text)
-		p.Tables, shown = append(p.Tables, t), found.Holders[len(found.Holders)-len(t.Rows):]
+		t := holdersTable(map[bool]string{true: "Who has had ", false: "All leases of "}[!found.OfClient]+found.Asked, found.Holders, names)
+		t.Notes = historyNotes(found.Answer)
+		p.Tables, shown = append(p.Tables, t), append(shown, found.Holders[len(found.Holders)-len(t.Rows):]...)
 	}
 	if len(p.Clients) == 0 && len(shown) > 0 {
 		p.Verdict.Headline = "Only the archive has a match"
 	}
 }
 
+// historyNotes returns the remarks below a history. It only counts the gaps of sources that have none of its leases.
+func historyNotes(a archive.Answer) []string {
+	ofOther := func(g archive.Gap) bool {
+		return g.Source != "" && !slices.ContainsFunc(a.Holders, func(h archive.Holder) bool { return h.Source == g.Source })
+	}
+	others := countFunc(a.Gaps, ofOther)
+	a.Gaps, a.Bridged = slices.DeleteFunc(slices.Clone(a.Gaps), ofOther), slices.DeleteFunc(slices.Clone(a.Bridged), ofOther)
+	notes := safeLines(strings.Join(a.Remarks(), "\n"))
+	if others > 0 {
+		notes = append(notes, "Sources without a lease in this table have "+formatCount(others, "gap", "gaps")+": leasehold history names them.")
+	}
+	return notes
+}
+
+// relayNames returns the names that the page knows: those in the list of relays, and those on the paths of the clients.
+func relayNames(r *request, clients []clientinfo.Client) *clientinfo.RelayNames {
+	names := &clientinfo.RelayNames{}
+	for _, x := range r.view.relays.relays {
+		if x.GetStranger() { // it may have asked by the relay-id of another
+			continue
+		}
+		var prefixes []netip.Prefix
+		for _, address := range x.GetAddresses() {
+			p, _ := typed.AddressOrPrefix(address) // a node wrote it
+			prefixes = append(prefixes, p)
+		}
+		names.Add(x.GetName(), x.GetRelayId(), prefixes...)
+	}
+	for _, c := range clients { // the archive has the link-address, and the policy may have only the sender's
+		for _, h := range c.Path {
+			if h.Name != "" && h.Link.IsValid() {
+				names.Add(h.Name, nil, netip.PrefixFrom(h.Link, h.Link.BitLen()))
+			}
+		}
+	}
+	return names
+}
+
 // holdersTable returns a table of the clients that held leases according to the archive, the newest first.
-func holdersTable(title string, holders []archive.Holder) *table {
+func holdersTable(title string, holders []archive.Holder, names *clientinfo.RelayNames) *table {
 	t := &table{Title: text(title).Text, Remark: dim("from the archive"), Empty: "No lease is recorded.",
 		Head: []string{"Address or prefix", "Client", "From", "Until", "Line", "Relay and source"}}
 	parts := func(all ...string) cell {
@@ -105,7 +144,7 @@ func holdersTable(title string, holders []archive.Holder) *table {
 		}
 		until.Class = "dim"
 		t.add(searchLink(h.Address+h.Prefix), parts(id, h.HostName).withLink(searchLink(id).Href), dim(when(h.From)), until,
-			parts(h.Port, h.RemoteID, h.SubscriberID), parts(cmp.Or(h.Relay, h.RelayID), h.Uplink, h.Source))
+			parts(h.Port, h.RemoteID, h.SubscriberID), parts(cmp.Or(names.OfEvent(h.EventLease), h.Relay, h.RelayID), h.Uplink, h.Source))
 	}
 	if len(holders) > pageRows {
 		t.Below = "These are the newest " + formatNumber(pageRows) + " leases: leasehold history lists more."

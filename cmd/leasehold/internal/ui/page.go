@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
@@ -33,15 +34,17 @@ func stateWord(state string) string {
 // page is the content of one page. ?format=json returns it as JSON. Untrusted text must pass through terminal.Text before it is stored
 // here.
 type page struct {
-	Verdict  verdict   `json:"verdict"`
-	Time     time.Time `json:"time"`
-	Steps    []step    `json:"steps,omitempty"`
-	Findings []finding `json:"findings,omitempty"`
-	Cards    []card    `json:"cards,omitempty"`
-	Charts   []chart   `json:"charts,omitempty"`
-	Tables   []*table  `json:"tables,omitempty"`
-	Path     []card    `json:"path,omitempty"`
-	Split    []*table  `json:"more_tables,omitempty"` // a wide one and a narrow one, side by side
+	Verdict  verdict      `json:"verdict"`
+	Time     time.Time    `json:"time"`
+	Notes    []string     `json:"notes,omitempty"` // lines below the verdict
+	Steps    []step       `json:"steps,omitempty"`
+	Findings []finding    `json:"findings,omitempty"`
+	Cards    []card       `json:"cards,omitempty"`
+	Charts   []chart      `json:"charts,omitempty"`
+	Tables   []*table     `json:"tables,omitempty"`
+	Paths    []clientPath `json:"paths,omitempty"`       // of each client of a customer
+	Path     []card       `json:"path,omitempty"`        // the hops of the first
+	Split    []*table     `json:"more_tables,omitempty"` // a wide one and a narrow one, side by side
 
 	Clients []clientinfo.Client   `json:"clients,omitempty"` // as `leasehold find --json` prints them
 	History *archive.AnswerObject `json:"history,omitempty"` // as `leasehold history --at TIME --json` prints it
@@ -51,6 +54,7 @@ type page struct {
 	Frame   frame  `json:"-"`
 	Still   bool   `json:"-"` // the browser does not reload the page, because each search is written to the audit log
 	status  int    // the HTTP status; 0 means 200
+	export  *table // what format=csv gives; nil: nothing
 }
 
 // verdict is the summary at the top of a page.
@@ -83,6 +87,7 @@ type finding struct {
 	ID       string   `json:"id"`
 	State    string   `json:"severity"`
 	Subject  cell     `json:"subject"`
+	Rule     cell     `json:"-"`
 	Title    string   `json:"title"`
 	Size     string   `json:"size,omitempty"`
 	Effect   string   `json:"effect"`
@@ -102,6 +107,7 @@ func safeLines(text string) (out []string) {
 func newFinding(f *diagnose.Finding) finding {
 	out := finding{ID: f.GetId(), State: f.GetSeverity(), Subject: subjectCell(f.GetAbout(), f.GetSubject()), Title: terminal.Text(f.GetTitle()), Effect: terminal.Text(f.GetEffect()),
 		Size: terminal.Text(f.GetSize()), Evidence: safeLines(f.GetEvidence()), Cure: terminal.Text(f.GetCure()), Commands: terminal.Lines(strings.Join(f.GetCommands(), "\n"))}
+	out.Rule = link(f.GetId(), "rule?id="+url.QueryEscape(f.GetId()))
 	if f.GetSinceMs() != 0 {
 		out.Remark = "seen since " + formatClockTime(time.UnixMilli(f.GetSinceMs()))
 	}
@@ -162,10 +168,48 @@ func subjectCell(about, name string) cell {
 	return text(name)
 }
 
+// refusesPage reports whether a call has failed because of the page's own certificate.
+func refusesPage(err error) bool { return cli.RefusesCertificate(err) || cli.CertificateHasEnded(err) }
+
 // noAnswerPage returns the page that is shown if no node has answered.
 func noAnswerPage(err error) *page {
+	if refusesPage(err) {
+		return &page{Verdict: newVerdict(unknown, "The cluster refuses this page's certificate",
+			"It may be revoked, or have ended. Give leasehold ui a new one. This says nothing about the answers to relays."),
+			Notes: safeLines(err.Error()), status: http.StatusServiceUnavailable}
+	}
 	f := newFinding(diagnose.New(diagnose.ClusterUnreachable, &diagnose.Finding{Title: "No node has answered", Evidence: err.Error()}))
 	return &page{Verdict: newVerdict(unknown, "The cluster does not answer", "Nothing is known about it now."), Findings: []finding{f}, status: http.StatusServiceUnavailable}
+}
+
+// dropLinksTo removes the links of a page that lead to itself. Tables and findings are made for any page, and cannot know that.
+func (p *page) dropLinksTo(r *request) {
+	own := strings.TrimSuffix(r.path+"?"+r.subject().Encode(), "?")
+	drop := func(c *cell) {
+		if c.Href == own {
+			c.Href = ""
+		}
+	}
+	dropIn := func(rows [][]cell) {
+		for _, row := range rows {
+			for i := range row {
+				drop(&row[i])
+			}
+		}
+	}
+	p.Actions = slices.DeleteFunc(p.Actions, func(c cell) bool { return c.Href == own })
+	for i := range p.Findings {
+		drop(&p.Findings[i].Subject)
+		drop(&p.Findings[i].Rule)
+	}
+	for _, t := range slices.Concat(p.Tables, p.Split) {
+		dropIn(t.Rows)
+	}
+	for _, path := range p.Paths {
+		for _, hop := range path.Cards {
+			dropIn(hop.Rows)
+		}
+	}
 }
 
 // frame is the header and the footer that all pages have.

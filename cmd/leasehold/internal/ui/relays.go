@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -143,7 +142,7 @@ func relaysTable(o *adminv1.Overview, list relayList) *table {
 		}
 		leases := count(x.GetLeases())
 		leases.Text, leases.Stacked = strings.ReplaceAll(diagnose.RelayLeases(x), ", ", partSeparator), true
-		t.add(subjectCell(diagnose.Relay, x.GetName()).withState(is), stateCell(is, strings.TrimPrefix(how, "is ")), ident(strings.Join(x.GetAddresses(), " ")), leases, when, newestResults(x), dim(subscription))
+		t.add(link(x.GetName(), relayHref(x)).withState(is), stateCell(is, strings.TrimPrefix(how, "is ")), ident(strings.Join(x.GetAddresses(), " ")), leases, when, newestResults(x), dim(subscription))
 	}
 	sortWorstFirst(t.Rows)
 	return t
@@ -163,6 +162,27 @@ func unreachableNodesNote(report *adminv1.RelayReport) string {
 	return "No answer from " + strings.Join(names, ", ") + ": what was asked there is missing here."
 }
 
+// relayHandle returns what finds only this relay. Several relays outside the policy may have the name of one certificate.
+func relayHandle(x *adminv1.Relay) string {
+	if x.GetConfigured() {
+		return x.GetName()
+	}
+	return cmp.Or(x.GetAddresses()...)
+}
+
+func relayHref(x *adminv1.Relay) string { return subjectCell(diagnose.Relay, relayHandle(x)).Href }
+
+func matchingRelaysPage(r *request, list relayList, lead string) *page {
+	p := &page{Verdict: newVerdict(note, formatNumber(len(list.relays))+" relays match", lead)}
+	p.addList(r, relaysTable(r.view.overview, list))
+	return p
+}
+
+func noSuchRelayPage(name string) *page {
+	return &page{Verdict: newVerdict(unknown, "No relay is called "+name, "The policy has none, and no node remembers a query of one."),
+		Actions: []cell{link("All relays", "relays")}, status: http.StatusNotFound}
+}
+
 // relayPage shows one relay, and why its customers may be offline.
 func (s *Server) relayPage(r *request) *page {
 	name := r.query.Get("name")
@@ -171,8 +191,12 @@ func (s *Server) relayPage(r *request) *page {
 		return noAnswerPage(err)
 	}
 	if len(found) == 0 {
-		return &page{Verdict: newVerdict(unknown, "No relay is called "+name, "The policy has none, and no node remembers a query of one."),
-			Actions: []cell{link("All relays", "relays")}, status: http.StatusNotFound}
+		return noSuchRelayPage(name)
+	}
+	if len(found) > 1 && relayHandle(found[0]) != name {
+		p := matchingRelaysPage(r, relayList{report, found}, "Each address that asks is a relay of its own.")
+		p.Actions = append(p.Actions, link("Show their leases", relayLeasesHref(name)))
+		return p
 	}
 	return buildRelayPage(r, report, found[0])
 }
@@ -221,10 +245,9 @@ func buildRelayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *
 	p.Verdict = newVerdict(is, x.GetName()+" "+how, lead)
 	id := binding.FormatDUID(x.GetRelayId())
 	if x.GetLeases() > 0 {
-		by, _, _ := strings.Cut(cmp.Or(id, strings.Join(x.GetAddresses(), "/")), "/")
-		p.Actions = append(p.Actions, link("Show its leases", "search?q="+url.QueryEscape(by)))
+		p.Actions = append(p.Actions, link("Show its leases", relayLeasesHref(relayHandle(x))))
 	}
-	p.Actions = append(p.Actions, link("Export CSV", r.href("format", "csv")))
+	p.Actions = append(p.Actions, link("Export its queries as CSV", r.href("format", "csv")))
 	links := linksTable(x.GetLinks())
 	links.Title, links.Empty = "Links behind it", "No lease is known to have come through it."
 	links.labels["Prefix pools"] = "" // there is no room for them
@@ -235,14 +258,14 @@ func buildRelayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *
 	known.add(dim("Leases found by"), text(cmp.Or(x.GetMatchedBy(), "nothing")))
 	known.add(dim("Sources"), text(cmp.Or(strings.Join(x.GetSources(), ", "), "none")))
 	p.Charts = renewalCharts(x.GetRenewals())
-	p.Tables, p.Split = []*table{queriesTable(report, x)}, []*table{links, known}
+	p.export = queriesTable(report, x)
+	p.Tables, p.Split = []*table{p.export}, []*table{links, known}
 	return p
 }
 
 func queriesTable(report *adminv1.RelayReport, x *adminv1.Relay) *table {
 	t := &table{Title: "What it asked, and what it got", Remark: dim("repeats are folded"), Head: []string{"When", "Query", "For", "From", "Node", "Result", "Took"}, Below: unreachableNodesNote(report),
 		Empty: "No query has arrived since " + formatClockTime(time.UnixMilli(report.GetSinceMs())) + "."}
-	t.export = t
 	for _, q := range x.GetQueries() {
 		value := ident(q.GetValue())
 		q.Value = "" // it has its own column

@@ -164,17 +164,24 @@ func (s *Server) build(r *request) *page {
 	build, known := map[string]func(*request) *page{
 		"": s.overviewPage, "findings": s.findingsPage, "events": s.eventsPage, "relays": s.relaysPage, "relay": s.relayPage,
 		"links": s.linksPage, "link": s.linkPage, "sources": s.sourcesPage, "nodes": s.nodesPage, "search": s.searchPage, "client": s.searchPage, "rule": s.rulePage,
+		"leases": s.relayLeasesPage,
 	}[r.path]
 	var p *page
 	switch {
 	case !known:
 		p = &page{Verdict: newVerdict(unknown, "There is no such page", "Begin at the overview."), status: http.StatusNotFound}
 	case r.view.overview == nil && r.path != "rule":
-		p = noAnswerPage(r.view.err)
-		p.Verdict.Lead = "No node has answered since " + formatClockTime(r.view.since) + ". Whether relays get answers is not known."
+		if p = noAnswerPage(r.view.err); !refusesPage(r.view.err) {
+			p.Verdict.Lead = "No node has answered since " + formatClockTime(r.view.since) + ". Whether relays get answers is not known."
+		}
 	default:
 		p = build(r)
 	}
+	if r.format() == "csv" && p.export == nil && p.status == 0 {
+		p = &page{Verdict: newVerdict(unknown, "This page has no CSV", "Only lists of the present can be exported. Each page has format=json."),
+			Still: true, status: http.StatusUnprocessableEntity}
+	}
+	p.dropLinksTo(r)
 	s.setFrame(r, p)
 	return p
 }
@@ -183,7 +190,7 @@ func (s *Server) build(r *request) *page {
 func (s *Server) write(w http.ResponseWriter, r *request, p *page) error {
 	var body bytes.Buffer
 	var err error
-	switch kind, list := r.format(), p.exportTable(); {
+	switch kind, list := r.format(), p.export; {
 	case kind == "json":
 		w.Header().Set("Content-Type", "application/json")
 		err = safejson.NewEncoder(&body).Encode(p)

@@ -38,6 +38,13 @@ func stacked(parts ...string) cell {
 	return cell{Text: terminal.Text(strings.Join(parts, partSeparator)), Stacked: true}
 }
 
+// idents returns a cell with each identifier on its own line. JSON has spaces between them.
+func idents(list []string) cell {
+	c := stacked(list...)
+	c.Class, c.value = "id", terminal.Text(strings.Join(list, " "))
+	return c
+}
+
 func count(n uint64) cell { return cell{Text: formatNumber(n), Class: "number", value: n} }
 
 // bar returns a cell with the text s and a bar. share, from 0 to 1, is how full the bar is.
@@ -100,11 +107,11 @@ type table struct {
 	Rows   [][]cell
 	Empty  string // shown if there are no rows
 	Below  string
-	Pager  *pager // set only for the page's main list, which has a filter and can be exported
-	Plain  bool   // the head is only for screen readers
+	Notes  []string // more lines below
+	Pager  *pager   // set only for the page's main list, which has a filter and can be exported
+	Plain  bool     // the head is only for screen readers
 
 	labels map[string]string // replaces some column heads on screen; Head itself must not change, because it gives the keys of JSON and CSV
-	export *table            // the table to export as CSV; nil if there is none
 }
 
 func (t *table) add(row ...cell) { t.Rows = append(t.Rows, row) }
@@ -172,7 +179,7 @@ func (p *page) addList(r *request, t *table) {
 	t.Rows = slices.DeleteFunc(t.Rows, func(row []cell) bool {
 		return !slices.ContainsFunc(row, func(c cell) bool { return strings.Contains(strings.ToLower(c.Text), filter) })
 	})
-	if t.export = t; len(t.Rows) < all {
+	if p.export = t; len(t.Rows) < all {
 		t.Empty = "No row has this text."
 	}
 	p.Tables, p.Actions = append(p.Tables, t), append(p.Actions, link("Export CSV", r.href("format", "csv")))
@@ -191,16 +198,6 @@ func (p *page) addList(r *request, t *table) {
 		t.Pager.Next = r.href("page", strconv.Itoa(at+1))
 	}
 	t.Rows = t.Rows[from:to]
-}
-
-// exportTable returns the table that the page exports as CSV, or nil.
-func (p *page) exportTable() *table {
-	for _, t := range p.Tables {
-		if t.export != nil {
-			return t.export
-		}
-	}
-	return nil
 }
 
 // sortWorstFirst sorts rows by the state of their first cell. Rows with the same state keep their order.

@@ -7,11 +7,28 @@ const byId = (id) => document.getElementById(id);
 const focusable = "a[href], button, input, [tabindex]";
 let answered = new Date();
 
-// replace takes the content of a part of the new page, and keeps the focus and how far tables are scrolled.
+// identify returns what stays the same about a link or a control while the page around it changes.
+function identify(e) {
+  const finding = e.closest(".finding")?.dataset;
+  const place = finding ? [finding.id, finding.subject] : e.closest("section")?.querySelector("h2")?.textContent;
+  return JSON.stringify([place, e.tagName, e.id, e.getAttribute("href"), e.dataset.copy]);
+}
+
+// twins returns the elements of a part of the page that are the same as e. If there are several, their texts decide.
+function twins(part, e, identity) {
+  const same = [...part.querySelectorAll(focusable)].filter((x) => identify(x) === identity);
+  return same.length > 1 ? same.filter((x) => x.textContent === e.textContent) : same;
+}
+
+// replace takes the content of a part of the new page. It keeps the focus, what buttons report, and how far tables are scrolled.
 function replace(old, fresh) {
+  for (const button of old.querySelectorAll("[data-copy]")) {
+    for (const twin of twins(fresh, button, identify(button))) twin.textContent = button.textContent;
+  }
   if (old.innerHTML === fresh.innerHTML) return;
   const focused = document.activeElement;
-  const at = [...old.querySelectorAll(focusable)].indexOf(focused);
+  const identity = identify(focused);
+  const at = twins(old, focused, identity).indexOf(focused);
   const scrolled = [...old.querySelectorAll(".scroll")].map((e) => e.scrollLeft);
   const typed = old.querySelector("#filter");
   const range = typed && [typed.value, typed.selectionStart, typed.selectionEnd];
@@ -21,10 +38,8 @@ function replace(old, fresh) {
     byId("filter").value = range[0];
     byId("filter").setSelectionRange(range[1], range[2]);
   }
-  if (at < 0) return;
-  const all = [...old.querySelectorAll(focusable)];
-  const same = all.filter((e) => e.cloneNode().outerHTML === focused.cloneNode().outerHTML);
-  (same.length === 1 ? same[0] : all[at])?.focus({ preventScroll: true });
+  // If the element has gone, Enter must not follow another link.
+  if (at >= 0) (twins(old, focused, identity)[at] ?? byId("main")).focus({ preventScroll: true });
 }
 
 // show says whether the page is current; if not, why.
@@ -32,7 +47,7 @@ function show(problem) {
   const text = problem ? `${problem} What you see is from ${answered.toISOString().slice(11, 19)} UTC.` : "";
   if (byId("lost").textContent !== text) byId("lost").textContent = text;
   byId("lost").hidden = !problem;
-  byId("live").textContent = problem ? "As of" : "Live ·";
+  byId("live").textContent = problem || !document.body.dataset.live ? "As of" : "Live ·";
   document.body.classList.toggle("lost", !!problem);
   if (problem) document.title = "Not current · Leasehold";
 }
@@ -44,12 +59,15 @@ async function refresh() {
     const response = await fetch(document.body.dataset.live, { signal: AbortSignal.timeout(patience) });
     const fresh = new DOMParser().parseFromString(await response.text(), "text/html");
     if (!fresh.getElementById("main")) throw new Error(`status ${response.status}`);
+    // The results of a search are shown at once, and are not fetched again: each search is in the audit log.
+    const live = fresh.body.dataset.live ?? "";
     const selection = getSelection();
-    if (!selection.isCollapsed && byId("main").contains(selection.anchorNode)) { // somebody is copying
+    if (live && !selection.isCollapsed && byId("main").contains(selection.anchorNode)) { // somebody is copying
       if (new Date() - answered > patience) show("The page is paused while text is selected.");
       return;
     }
-    if (pressed) return; // the link must stay until the click
+    if (live && pressed) return; // the link must stay until the click
+    document.body.dataset.live = live;
     for (const id of ["main", "tabs", "clock", "footer"]) replace(byId(id), fresh.getElementById(id));
     document.title = fresh.title;
     answered = new Date();
@@ -60,7 +78,7 @@ async function refresh() {
 }
 
 async function keepCurrent() {
-  for (;;) {
+  while (document.body.dataset.live) {
     await new Promise((resolve) => {
       setTimeout(resolve, document.hidden ? 10 * every : every);
       document.onvisibilitychange = resolve;
@@ -78,6 +96,13 @@ document.addEventListener("keydown", (event) => {
   byId("q").focus();
   byId("q").select();
 });
+
+// The time of the former search does not belong to a new one.
+byId("q").addEventListener("input", () => {
+  const at = byId("at");
+  if (at && !at.dataset.typed) at.value = "";
+});
+byId("at")?.addEventListener("input", (event) => { event.target.dataset.typed = "yes"; });
 
 document.addEventListener("click", async (event) => {
   const button = event.target.closest("[data-copy]");
