@@ -173,6 +173,7 @@ func (s *scene) forgetsTheFormerTime() {
 // keepsFocusAndCopied lets a finding come above the focused link.
 func (s *scene) keepsFocusAndCopied() {
 	const focused = `document.activeElement.matches(".flow a[href=nodes]") && document.activeElement.innerText == "node1"`
+	const button = "[data-id=archive-without-proof] [data-copy]" // this finding stays: no agent looks at the sources
 	pushFullLink := func(number string) {
 		lines := strings.NewReplacer("vlan8", "vlan"+number, "db8:8:", "db8:"+number+":", "b000", "b00"+number, "0800", "080"+number).Replace(fullLink)
 		_, err := fmt.Fprint(start(s.t, "feed", "push", "--source", "small"+number, "--cluster", s.cluster.Nodes[0].GRPC).in, lines)
@@ -181,11 +182,12 @@ func (s *scene) keepsFocusAndCopied() {
 	}
 	s.open("")
 	pushFullLink("8")
-	errtest.Must(s.t, s.is(`navigator.clipboard.writeText = async () => {}, document.querySelector("[data-copy]").click(), true`)) // a headless browser has no clipboard
-	s.await("that it has copied", "[data-copy]", "Copied")
+	s.await("a command", button, "Copy")
+	errtest.Must(s.t, s.is(`navigator.clipboard.writeText = async () => {}, document.querySelector("`+button+`").click(), true`)) // a headless browser has no clipboard
+	s.await("that it has copied", button, "Copied")
 	errtest.Must(s.t, s.is(`document.querySelector(".flow .rows a[href=nodes]").focus(), `+focused))
 	pushFullLink("9")
-	errtest.Must(s.t, errors.Join(s.is(focused), s.has("[data-copy]", "Copied")))
+	errtest.Must(s.t, errors.Join(s.is(focused), s.has(button, "Copied")))
 }
 
 func (s *scene) searchesOnceAfterAnOutage(audit string) {
