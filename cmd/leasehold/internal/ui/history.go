@@ -54,9 +54,9 @@ func (s *Server) searchAt(r *request, words string) *page {
 	}
 	p := &page{Verdict: newVerdict(is, found.Asked+": "+summary, "At "+archive.FormatTime(found.At)+"."), Notes: safeLines(strings.Join(found.Remarks(), "\n")), History: &found,
 		Actions: []cell{link("Now and all times", r.href("at", ""))}}
-	names := relayNames(r, nil)
-	p.Tables = slices.DeleteFunc([]*table{holdersTable("At that time", found.Holders, names), holdersTable("Just before or after", found.Near, names),
-		holdersTable("Leads: not proven", found.Leads, names)},
+	relayOf := relayNamer(r, nil)
+	p.Tables = slices.DeleteFunc([]*table{holdersTable("At that time", found.Holders, relayOf), holdersTable("Just before or after", found.Near, relayOf),
+		holdersTable("Leads: not proven", found.Leads, relayOf)},
 		func(t *table) bool { return len(t.Rows) == 0 })
 	return p
 }
@@ -67,7 +67,7 @@ func (s *Server) addHistory(r *request, p *page, questions []string) {
 		return
 	}
 	var shown []archive.Holder
-	names := relayNames(r, p.Clients)
+	relayOf := relayNamer(r, p.Clients)
 	for _, question := range questions {
 		found, err := s.askArchive(r.ctx, question, time.Time{})
 		if errors.Is(err, archive.ErrNoAddress) {
@@ -82,7 +82,7 @@ func (s *Server) addHistory(r *request, p *page, questions []string) {
 		if !news && found.OfClient {
 			continue
 		}
-		t := holdersTable(map[bool]string{true: "Who has had ", false: "All leases of "}[!found.OfClient]+found.Asked, found.Holders, names)
+		t := holdersTable(map[bool]string{true: "Who has had ", false: "All leases of "}[!found.OfClient]+found.Asked, found.Holders, relayOf)
 		t.Notes = historyNotes(found.Answer)
 		p.Tables, shown = append(p.Tables, t), append(shown, found.Holders[len(found.Holders)-len(t.Rows):]...)
 	}
@@ -105,8 +105,8 @@ func historyNotes(a archive.Answer) []string {
 	return notes
 }
 
-// relayNames returns the names that the page knows: those in the list of relays, and those on the paths of the clients.
-func relayNames(r *request, clients []clientinfo.Client) *clientinfo.RelayNames {
+// relayNamer returns a function that names the relay of an archived lease, by the list of relays and by the leases of the clients.
+func relayNamer(r *request, clients []clientinfo.Client) func(archive.Holder) string {
 	names := &clientinfo.RelayNames{}
 	for _, x := range r.view.relays.relays {
 		if x.GetStranger() { // it may have asked by the relay-id of another
@@ -119,18 +119,23 @@ func relayNames(r *request, clients []clientinfo.Client) *clientinfo.RelayNames 
 		}
 		names.Add(x.GetName(), x.GetRelayId(), prefixes...)
 	}
-	for _, c := range clients { // the archive has the link-address, and the policy may have only the sender's
-		for _, h := range c.Path {
-			if h.Name != "" && h.Link.IsValid() {
-				names.Add(h.Name, nil, netip.PrefixFrom(h.Link, h.Link.BitLen()))
-			}
+	current := map[string]string{} // by address or prefix. The archive lacks the relay's own address, by which the policy may know it
+	for _, c := range clients {
+		for _, l := range c.InForce() {
+			current[l.Address+l.Prefix], _ = l.Through.Relay()
 		}
 	}
-	return names
+	return func(h archive.Holder) string {
+		name := names.OfEvent(h.EventLease)
+		if h.Open {
+			name = cmp.Or(current[h.Address+h.Prefix], name)
+		}
+		return cmp.Or(name, h.Relay, h.RelayID)
+	}
 }
 
 // holdersTable returns a table of the clients that held leases according to the archive, the newest first.
-func holdersTable(title string, holders []archive.Holder, names *clientinfo.RelayNames) *table {
+func holdersTable(title string, holders []archive.Holder, relayOf func(archive.Holder) string) *table {
 	t := &table{Title: text(title).Text, Remark: dim("from the archive"), Empty: "No lease is recorded.",
 		Head: []string{"Address or prefix", "Client", "From", "Until", "Line", "Relay and source"}}
 	parts := func(all ...string) cell {
@@ -144,7 +149,7 @@ func holdersTable(title string, holders []archive.Holder, names *clientinfo.Rela
 		}
 		until.Class = "dim"
 		t.add(searchLink(h.Address+h.Prefix), parts(id, h.HostName).withLink(searchLink(id).Href), dim(when(h.From)), until,
-			parts(h.Port, h.RemoteID, h.SubscriberID), parts(cmp.Or(names.OfEvent(h.EventLease), h.Relay, h.RelayID), h.Uplink, h.Source))
+			parts(h.Port, h.RemoteID, h.SubscriberID), parts(relayOf(h), h.Uplink, h.Source))
 	}
 	if len(holders) > pageRows {
 		t.Below = "These are the newest " + formatNumber(pageRows) + " leases: leasehold history lists more."

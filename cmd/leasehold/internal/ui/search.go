@@ -155,7 +155,7 @@ func (p *page) finishAnswer(r *request, answer *adminv1.FindResponse) {
 	if p.Ticket != "" && len(caveats) > 0 {
 		p.Ticket += "\n" + strings.Join(caveats, "\n") + "\n"
 	}
-	if len(p.Clients) > 0 && !answer.GetStale() {
+	if len(clientinfo.Customer(p.Clients).Leases()) > 0 && !answer.GetStale() {
 		p.Actions = append(p.Actions, link("Export CSV", r.href("format", "csv")))
 	}
 }
