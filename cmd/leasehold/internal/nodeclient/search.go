@@ -11,12 +11,15 @@ import (
 )
 
 // Find asks the nodes in turn until one has the newest leases. If none can confirm that, it returns the answer from the youngest copy.
-// If no node can search by the name of a relay, the answer is that for the request's text, and is marked as cut short.
+// A node of 0.8.0 knows no relay by name, and joins the families of only a few customers. If no newer node answers, the list of a relay and
+// an export of customers are marked as cut short.
 func Find(ctx context.Context, call *cli.AdminCall, request *adminv1.FindRequest) (best *adminv1.FindResponse, err error) {
-	missesRelay := func(r *adminv1.FindResponse) bool { return request.GetRelay() != "" && r.RelayLeases == nil }
+	tooOld := func(r *adminv1.FindResponse) bool {
+		return request.GetRelay() != "" && r.RelayLeases == nil || request.GetExport() && request.GetCustomers() && !r.GetCustomers()
+	}
 	isBetter := func(a, b *adminv1.FindResponse) bool {
-		if missesRelay(a) != missesRelay(b) {
-			return missesRelay(b)
+		if tooOld(a) != tooOld(b) {
+			return tooOld(b)
 		}
 		return !a.GetStale() || a.GetAgeMs() < b.GetAgeMs()
 	}
@@ -25,13 +28,13 @@ func Find(ctx context.Context, call *cli.AdminCall, request *adminv1.FindRequest
 		if err != nil {
 			return err
 		}
-		if missesRelay(r) {
-			r.CutShort = r.GetNode() + " runs an older version, which cannot tell all leases of a relay: upgrade it"
+		if tooOld(r) {
+			r.CutShort = r.GetNode() + " runs an older version, which cannot tell all leases of a relay or a customer: upgrade it"
 		}
 		if best == nil || isBetter(r, best) {
 			best = r
 		}
-		if r.GetStale() || missesRelay(r) {
+		if r.GetStale() || tooOld(r) {
 			return cli.ErrAskBetter
 		}
 		return nil

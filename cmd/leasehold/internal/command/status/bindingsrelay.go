@@ -56,7 +56,7 @@ func (f *bindingFilter) runForRelayName(cmd *cobra.Command, call *cli.AdminCall,
 	if err := f.resolveRelayName(cmd.Context(), call); err != nil {
 		return err
 	}
-	if f.relayID != named.relay {
+	if !mayBeText {
 		terminal.Fprintf(cmd.ErrOrStderr(), "leasehold: the nodes run an older version, so leases of %s that lack its relay-id are missing\n", named.relay)
 	}
 	return f.run(cmd, call, p)

@@ -61,8 +61,10 @@ func TestBindingsTakesTheNameOfARelayAtAnOldNode(t *testing.T) {
 			t.Errorf("--relay-id %s: %q, %v; want %q", tc.args, out, err, tc.want)
 		}
 	}
-	if _, said, _ := inProcess(t, "bindings", "--cluster", with, "--relay-id", "bng-7"); !strings.Contains(said, "lack its relay-id are missing") {
-		t.Errorf("--relay-id does not warn: %q", said)
+	for _, name := range []string{"bng-7", "bng-8"} {
+		if _, said, _ := inProcess(t, "bindings", "--cluster", with, "-4", "--relay-id", name); !strings.Contains(said, "lack its relay-id are missing") {
+			t.Errorf("--relay-id %s does not warn: %q", name, said)
+		}
 	}
 	if out, _, err := inProcess(t, "bindings", "--cluster", with, "--relay", "bng-7"); out != "" || !strings.Contains(fmt.Sprint(err), "upgrade it") {
 		t.Errorf("--relay: %q, %v", out, err)
