@@ -113,7 +113,8 @@ func (s *Server) linkPage(r *request) *page {
 	if is == good && (links[0].GetRenewals().GetWatched() == 0 || slices.ContainsFunc(stalls, listsOnlySome)) {
 		is = unknown
 	}
-	p.Verdict = newVerdict(is, strings.TrimSpace(links[0].GetName()+" "+prefix), lead)
+	names := slices.Compact([]string{links[0].GetName(), prefix}) // a source may name a link by its prefix
+	p.Verdict = newVerdict(is, strings.TrimSpace(strings.Join(names, " ")), lead)
 	return p
 }
 
