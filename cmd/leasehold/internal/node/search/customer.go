@@ -17,9 +17,12 @@ import (
 
 // A customer may have a DHCPv4 client and a DHCPv6 client, and the state does not link them. A search links them by their traits: the
 // identifiers that both have. Only this file decides who is one customer. Commands and the web page follow the relations in its answer.
+//
+// The device comes first: see byDevice. Only clients without such a partner are joined by their line: see byLine. In doubt, clients stay
+// apart, because a stranger on a customer's page is worse than a customer in two halves.
 
 // maxClientsPerTrait is how many clients of one family may share a trait. A trait with more clients does not identify a customer. For
-// example, some switches send their own MAC address as the remote-id of all ports.
+// example, some devices leave the factory with the same MAC address.
 const maxClientsPerTrait = 8
 
 // A trait is an identifier that a client may share with a client of the other address family. A trait is encoded as one of these constants,
@@ -30,6 +33,9 @@ const (
 	traitRemoteID = 'r' // the value is the remote-id without its enterprise number
 	traitPort     = 'p' // the value is the relay-id with its length, then the interface-id or circuit-id; port names are unique only within one relay
 )
+
+// namesLine reports whether a trait is one of a line, and not of a device.
+func namesLine(trait string) bool { return trait[0] == traitRemoteID || trait[0] == traitPort }
 
 // describeTrait returns a text for people, which says that two clients share the trait.
 func describeTrait(trait string) string {
@@ -72,19 +78,13 @@ func (t *traitReader) emitPort(relayID, port []byte) {
 	}
 }
 
-// readClient calls t.each with each trait of a client, perhaps more than once. It reads the leases in force, or if there are none, the lease
-// that ended last. It skips other ended leases, because another customer may now be on their port.
+// readClient calls t.each with each trait of a client, perhaps more than once. It also reads the leases that have ended.
 func (t *traitReader) readClient(c *binding.Client) {
-	live := isLive(c)
-	newest := slices.MaxFunc(c.Entries, func(x, y binding.Entry) int { return cmp.Compare(x.Change, y.Change) }).Change
 	for i := range c.Entries {
-		t.lease = &c.Entries[i]
-		switch e := t.lease; {
-		case live && e.State != binding.Active || !live && e.Change != newest:
-		case e.Prefix.Addr().Is4():
-			t.readLease4(binding.ReadLease4(netip.Addr{}, c.DUID, e.Options))
-		default:
-			t.readLease6(c.DUID, e)
+		if t.lease = &c.Entries[i]; t.lease.Prefix.Addr().Is4() {
+			t.readLease4(binding.ReadLease4(netip.Addr{}, c.DUID, t.lease.Options))
+		} else {
+			t.readLease6(c.DUID, t.lease)
 		}
 	}
 }
@@ -112,11 +112,37 @@ func (t *traitReader) readLease6(duid []byte, e *binding.Entry) {
 	t.emitMAC(clientinfo.MACOfAddress(peer))
 }
 
+// line is where a lease is. An empty field is not known.
+type line struct {
+	port, remoteID string
+	relayIDs       []string // an IPv6 lease may have one for each of its relays
+}
+
+func lineOf(e *binding.Entry) line {
+	ipv4 := e.Prefix.Addr().Is4()
+	l := leaseevent.LineOf(ipv4, e.Chain, e.Options)
+	out := line{port: string(l.Port), remoteID: string(l.RemoteID)}
+	if ipv4 && len(l.RelayID) > 0 {
+		out.relayIDs = []string{string(l.RelayID)}
+	}
+	for id := range e.Chain.RelayIDs {
+		out.relayIDs = append(out.relayIDs, string(id))
+	}
+	return out
+}
+
+// contradicts reports whether something that is known of both lines differs.
+func (l line) contradicts(o line) bool {
+	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
+	sameRelay := slices.ContainsFunc(l.relayIDs, func(id string) bool { return slices.Contains(o.relayIDs, id) })
+	return differ(l.port, o.port) || differ(l.remoteID, o.remoteID) || len(l.relayIDs) > 0 && len(o.relayIDs) > 0 && !sameRelay
+}
+
 // sharer is a client that has a trait.
 type sharer struct {
 	hit
-	port, remoteID string // of the lease that has the trait
-	shown          bool   // whether it may be in the answer
+	line  *line // of its lease in force with the trait; nil if only ended leases have the trait
+	shown bool  // whether it may be in the answer
 }
 
 // sharers are the clients that have one trait, by family. A list holds at most maxClientsPerTrait+1 clients.
@@ -125,8 +151,9 @@ type sharers [2][]sharer
 // customerFinder finds the clients that are the same customers as the clients that a search has found.
 type customerFinder struct {
 	view    binding.View
-	relay   *admin.RelayLeases     // if set, only the clients behind this relay are added
-	traits  map[clientKey][]string // of each client that was found
+	relay   *admin.RelayLeases // if set, only the clients behind this relay are added
+	found   []hit
+	traits  map[clientKey][]string // of each client that was found, and of the other client on its line
 	sharing map[string]*sharers    // by trait
 }
 
@@ -142,39 +169,60 @@ func (x *customerFinder) collectTraits(found []hit) (needsScan bool) {
 		exists[f] = x.view.Select(binding.Query{Ended: true, Family: f}).Next(new(binding.Client))
 	}
 	for _, h := range found {
-		if !exists[binding.IPv4-h.family] {
-			continue
+		if exists[binding.IPv4-h.family] {
+			x.noteTraits(h)
 		}
-		var own []string
-		c, seen := h.read(x.view), map[string]bool{}
-		(&traitReader{each: func(trait []byte) {
-			if !seen[string(trait)] {
-				t := string(trait)
-				own, seen[t], x.sharing[t] = append(own, t), true, new(sharers)
-			}
-		}}).readClient(&c)
-		x.traits[h.key()] = own
 	}
+	x.found = found
 	return len(x.sharing) > 0
 }
 
-// scan finds the clients that have the collected traits. It reads both address families, because a trait is ignored if too many clients of
-// either family share it. It returns false if ctx ends first.
+func (x *customerFinder) noteTraits(h hit) {
+	var own []string
+	c, seen := h.read(x.view), map[string]bool{}
+	(&traitReader{each: func(trait []byte) {
+		if !seen[string(trait)] {
+			t := string(trait)
+			own, seen[t], x.sharing[t] = append(own, t), true, cmp.Or(x.sharing[t], new(sharers))
+		}
+	}}).readClient(&c)
+	x.traits[h.key()] = own
+}
+
+// scan finds the clients that have the collected traits. If a line might join one of them, it reads the view again, because that client may
+// have another partner. It returns false if ctx ends first.
 func (x *customerFinder) scan(ctx context.Context) (complete bool) {
+	if !x.findSharers(ctx) {
+		return false
+	}
+	known := len(x.sharing)
+	for _, h := range x.found {
+		if other, joins := x.neighbour(h); len(joins) > 0 {
+			x.noteTraits(other)
+		}
+	}
+	return len(x.sharing) == known || x.findSharers(ctx)
+}
+
+// findSharers reads both address families, because other clients of either family can make a trait worthless.
+func (x *customerFinder) findSharers(ctx context.Context) (complete bool) {
 	var c *binding.Client
 	var t traitReader
 	t.each = func(trait []byte) {
 		all := x.sharing[string(trait)]
-		if all == nil {
+		if all == nil || len(all[familyOf(c)]) > maxClientsPerTrait {
 			return
 		}
 		list := &all[familyOf(c)]
-		if len(*list) > maxClientsPerTrait || slices.ContainsFunc(*list, func(s sharer) bool { return s.link == c.Link && bytes.Equal(s.duid, c.DUID) }) {
-			return
+		i := slices.IndexFunc(*list, func(s sharer) bool { return s.link == c.Link && bytes.Equal(s.duid, c.DUID) })
+		if i < 0 {
+			h := hit{link: c.Link, duid: bytes.Clone(c.DUID), family: familyOf(c), match: match{field: clientinfo.MatchedRelated}, live: isLive(c)}
+			i, *list = len(*list), append(*list, sharer{hit: h, shown: x.relay == nil || isBehind(c, x.relay)})
 		}
-		h := hit{link: c.Link, duid: bytes.Clone(c.DUID), family: familyOf(c), match: match{field: clientinfo.MatchedRelated}, live: isLive(c)}
-		line := leaseevent.LineOf(h.family == binding.IPv4, t.lease.Chain, t.lease.Options)
-		*list = append(*list, sharer{h, string(line.Port), string(line.RemoteID), x.relay == nil || isBehind(c, x.relay)})
+		if s := &(*list)[i]; s.line == nil && t.lease.State == binding.Active {
+			l := lineOf(t.lease)
+			s.line = &l
+		}
 	}
 	return walk(ctx, x.view, binding.Query{}, func(next *binding.Client) bool {
 		c = next
@@ -183,27 +231,66 @@ func (x *customerFinder) scan(ctx context.Context) (complete bool) {
 	})
 }
 
-// joinedBy returns the clients that one of its traits makes the same customer as h, including h. Both lists are empty if there are none in the
-// other family.
-func (x *customerFinder) joinedBy(h hit, trait string) (joined sharers) {
-	ofLine := trait[0] == traitRemoteID || trait[0] == traitPort
-	for family, all := range x.sharing[trait] {
-		if len(all) > maxClientsPerTrait {
-			return sharers{}
-		}
-		list := slices.Clone(all)
-		if ofLine {
-			// When a client has gone, its line may be given to another customer.
-			list = slices.DeleteFunc(list, func(s sharer) bool { return s.live != h.live })
-			if slices.ContainsFunc(list, func(s sharer) bool { return s.port != list[0].port || s.remoteID != list[0].remoteID }) {
-				return sharers{} // it names a switch or an uplink, and no line
-			}
-		}
-		if joined[family] = slices.DeleteFunc(list, func(s sharer) bool { return !s.shown }); len(joined[family]) == 0 {
-			return sharers{}
+// join is clients of both families that a trait makes one customer.
+type join struct {
+	sharers
+	trait string
+}
+
+// byDevice joins h with the clients that have its MAC address or DUID, also if their leases have ended.
+func (x *customerFinder) byDevice(h hit) (joins []join) {
+	for _, trait := range x.traits[h.key()] {
+		all := *x.sharing[trait]
+		if six, four := len(all[binding.IPv6]), len(all[binding.IPv4]); !namesLine(trait) && min(six, four) > 0 && max(six, four) <= maxClientsPerTrait {
+			joins = append(joins, join{all, trait})
 		}
 	}
-	return joined
+	return joins
+}
+
+// neighbour returns the client of the other family that is alone with h on a line, and the traits that say so. Both must have a lease in force
+// there, and nothing may contradict it. There are no joins if h has a partner by its device, or several such neighbours.
+func (x *customerFinder) neighbour(h hit) (other hit, joins []join) {
+	if len(x.byDevice(h)) > 0 {
+		return hit{}, nil
+	}
+	for _, trait := range x.traits[h.key()] {
+		all := *x.sharing[trait]
+		if !namesLine(trait) || len(all[binding.IPv6]) != 1 || len(all[binding.IPv4]) != 1 {
+			continue
+		}
+		own, next := all[h.family][0], all[binding.IPv4-h.family][0]
+		if own.line == nil || next.line == nil || own.line.contradicts(*next.line) {
+			continue
+		}
+		if len(joins) > 0 && next.key() != other.key() {
+			return hit{}, nil
+		}
+		other, joins = next.hit, append(joins, join{all, trait})
+	}
+	return other, joins
+}
+
+// byLine joins h with its neighbour, if h is that client's neighbour too.
+func (x *customerFinder) byLine(h hit) []join {
+	other, joins := x.neighbour(h)
+	if _, back := x.neighbour(other); len(back) == 0 {
+		return nil
+	}
+	return joins
+}
+
+// joinsOf returns what makes h one customer with other clients, as far as these may be in the answer.
+func (x *customerFinder) joinsOf(h hit) (joins []join) {
+	for _, j := range slices.Concat(x.byDevice(h), x.byLine(h)) {
+		for family, all := range j.sharers {
+			j.sharers[family] = slices.DeleteFunc(slices.Clone(all), func(s sharer) bool { return !s.shown })
+		}
+		if len(j.sharers[binding.IPv6]) > 0 && len(j.sharers[binding.IPv4]) > 0 {
+			joins = append(joins, j)
+		}
+	}
+	return joins
 }
 
 // relation records that two clients belong to the same customer. one and other are their indexes in the list of results.
@@ -215,10 +302,6 @@ type relation struct {
 // selectCustomers returns the found clients of the first customers, followed by the other clients of these. The relations say which clients
 // belong together, and why. more is true if customers were left out.
 func (x *customerFinder) selectCustomers(found []hit, most int) (all []hit, relations []relation, more bool) {
-	type join struct {
-		sharers
-		reason string
-	}
 	var joins []join
 	var related []hit
 	selected := map[clientKey]bool{}
@@ -229,10 +312,9 @@ func (x *customerFinder) selectCustomers(found []hit, most int) (all []hit, rela
 			}
 			most, selected[h.key()] = most-1, true
 		}
-		for _, trait := range x.traits[h.key()] {
-			joined := x.joinedBy(h, trait)
-			joins = append(joins, join{joined, describeTrait(trait)})
-			for _, s := range slices.Concat(joined[:]...) {
+		for _, j := range x.joinsOf(h) {
+			joins = append(joins, j)
+			for _, s := range slices.Concat(j.sharers[:]...) {
 				related, selected[s.key()] = append(related, s.hit), true
 			}
 		}
@@ -246,10 +328,11 @@ func (x *customerFinder) selectCustomers(found []hit, most int) (all []hit, rela
 		}
 	}
 	for _, j := range joins {
+		reason := describeTrait(j.trait)
 		for _, six := range j.sharers[binding.IPv6] {
 			for _, four := range j.sharers[binding.IPv4] {
 				a, b := index[six.key()], index[four.key()]
-				relations = append(relations, relation{a, b, j.reason}, relation{b, a, j.reason})
+				relations = append(relations, relation{a, b, reason}, relation{b, a, reason})
 			}
 		}
 	}

@@ -113,17 +113,66 @@ func TestALineJoinsOnlyItsOwnCustomer(t *testing.T) {
 	r.feed("four", lease4(0x0b, "", sub(2, "line-new")), lease4(1, "", sub(2, "line-old")),
 		lease4(2, "", sub(1, "p2")+sub(2, "switch")), lease4(3, "", sub(1, "p3")+sub(2, "switch")),
 		lease4(4, "", sub(2, "line-home")), lease4(5, "", sub(2, "line-home")))
-	const home = "192.0.2.4 192.0.2.5 2001:db8:d::/56"
 	for text, want := range map[string]string{
 		"line-old":        "-2001:db8:a::/56 192.0.2.11; 192.0.2.1", // the line has a new customer
 		"192.0.2.1":       "192.0.2.1",
 		"switch":          "192.0.2.2; 192.0.2.3; 2001:db8:b::/56; 2001:db8:c::/56",
-		"192.0.2.4":       home,
-		"2001:db8:d::/56": home,
+		"192.0.2.4":       "192.0.2.4", // nothing says which of two is the customer's
+		"2001:db8:d::/56": "2001:db8:d::/56",
 	} {
 		if got := r.customersOf(text); got != want {
 			t.Errorf("%s finds %q, want %q", text, got, want)
 		}
+	}
+}
+
+// TestStrangersAreNotJoined searches for each lease of a case: the customer must be the same from either side.
+func TestStrangersAreNotJoined(t *testing.T) {
+	const bng = "\x00\x02\x00\x00\x00\x09bng"
+	// An IPv6 client and an IPv4 client with the same number have the same MAC address.
+	six := func(n byte, line string) fsm.Change {
+		return lease(fmt.Sprint("2001:db8:10::", n), dora[:9]+string([]byte{n}), "fe80::1", line, "")
+	}
+	four := func(n byte, line string) fsm.Change { return lease4(n, "", line) }
+	port6, remote6 := func(s string) string { return opt(18, s) }, func(s string) string { return opt(37, "\x00\x00\x00\x09"+s) }
+	port4, remote4 := func(s string) string { return sub(1, s) + sub(12, bng) }, func(s string) string { return sub(2, s) }
+	type changes = []fsm.Change
+	for name, tc := range map[string]struct {
+		six, four changes
+		want      string // the customers; 6:1 is six(1), and 4:1 is four(1)
+	}{
+		"alone on a line": {changes{six(1, port6("p")+remote6("r"))}, changes{four(2, port4("p")+remote4("r"))}, "4:2 6:1"},
+		"a switch's remote-id on two ports": {
+			changes{six(1, port6("p/2")+remote6("switchA"))}, changes{four(2, port4("p/3")+remote4("switchA"))}, "4:2; 6:1"},
+		"one port with two remote-ids": {changes{six(1, port6("p")+remote6("a"))}, changes{four(2, port4("p")+remote4("b"))}, "4:2; 6:1"},
+		"the former customer has released only IPv6": {
+			changes{six(1, port6("p")), released(six(1, "")), six(2, port6("p"))}, changes{four(1, port4("p")), four(2, port4("p"))}, "-6:1 4:1; 4:2 6:2"},
+		"the former customer had two devices": {
+			changes{six(1, port6("p")), released(six(1, "")), six(2, port6("p"))}, changes{four(3, port4("p"))}, "-6:1; 4:3; 6:2"},
+		"the former customer's IPv6 has moved": {changes{six(1, port6("q")), six(2, port6("p"))}, changes{four(1, port4("p"))}, "4:1 6:1; 6:2"},
+		"a port for a whole VLAN": {
+			changes{six(1, port6("vlan100")), six(2, port6("vlan100")), six(3, port6("vlan100"))},
+			changes{four(1, port4("vlan100")), four(2, port4("vlan100")), four(3, port4("vlan100"))}, "4:1 6:1; 4:2 6:2; 4:3 6:3"},
+		"a shared remote-id without ports": {
+			changes{six(1, remote6("r")), six(2, remote6("r"))}, changes{four(1, remote4("r")), four(2, remote4("r"))}, "4:1 6:1; 4:2 6:2"},
+		"one remote-id behind two relays": {changes{six(1, remote6("1"))}, changes{four(2, remote4("1")+sub(12, "other"))}, "4:2; 6:1"},
+		"the port says one, the remote-id another": {
+			changes{six(1, port6("p")+remote6("r"))}, changes{four(2, port4("p")), four(3, remote4("r"))}, "4:2; 4:3; 6:1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			for _, c := range tc.six {
+				r.feed("six", c)
+			}
+			r.feed("four", tc.four...)
+			for customer := range strings.SplitSeq(strings.NewReplacer("6:", "2001:db8:10::", "4:", "192.0.2.").Replace(tc.want), "; ") {
+				for address := range strings.FieldsSeq(strings.ReplaceAll(customer, "-", "")) {
+					if got := r.customersOf(address); got != customer {
+						t.Errorf("%s finds %q, want %q", address, got, customer)
+					}
+				}
+			}
+		})
 	}
 }
 
