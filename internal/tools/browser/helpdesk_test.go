@@ -183,6 +183,7 @@ func (s *scene) keepsFocusAndCopied() {
 	s.open("")
 	pushFullLink("8")
 	s.await("a command", button, "Copy")
+	errtest.Must(s.t, s.is(`!document.body.innerText.includes("\x60")`))                                                          // its effect names a command in backticks
 	errtest.Must(s.t, s.is(`navigator.clipboard.writeText = async () => {}, document.querySelector("`+button+`").click(), true`)) // a headless browser has no clipboard
 	s.await("that it has copied", button, "Copied")
 	errtest.Must(s.t, s.is(`document.querySelector(".flow .rows a[href=nodes]").focus(), `+focused))

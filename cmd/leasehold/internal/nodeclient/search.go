@@ -14,9 +14,7 @@ import (
 // A node of 0.8.0 knows no relay by name, and joins the families of only a few customers. If no newer node answers, the list of a relay and
 // an export of customers are marked as cut short.
 func Find(ctx context.Context, call *cli.AdminCall, request *adminv1.FindRequest) (best *adminv1.FindResponse, err error) {
-	tooOld := func(r *adminv1.FindResponse) bool {
-		return request.GetRelay() != "" && r.RelayLeases == nil || request.GetExport() && request.GetCustomers() && !r.GetCustomers()
-	}
+	tooOld := func(r *adminv1.FindResponse) bool { return TooOld(request, r) }
 	isBetter := func(a, b *adminv1.FindResponse) bool {
 		if tooOld(a) != tooOld(b) {
 			return tooOld(b)
@@ -29,7 +27,7 @@ func Find(ctx context.Context, call *cli.AdminCall, request *adminv1.FindRequest
 			return err
 		}
 		if tooOld(r) {
-			r.CutShort = r.GetNode() + " runs an older version, which cannot tell all leases of a relay or a customer: upgrade it"
+			r.CutShort = r.GetNode() + " runs an older version, which cannot tell all leases of a relay or a customer: upgrade the nodes"
 		}
 		if best == nil || isBetter(r, best) {
 			best = r
@@ -43,4 +41,9 @@ func Find(ctx context.Context, call *cli.AdminCall, request *adminv1.FindRequest
 		return best, nil
 	}
 	return nil, err
+}
+
+// TooOld reports whether an answer is from a node that cannot give what the request asks for.
+func TooOld(request *adminv1.FindRequest, r *adminv1.FindResponse) bool {
+	return request.GetRelay() != "" && r.RelayLeases == nil || request.GetExport() && request.GetCustomers() && !r.GetCustomers()
 }

@@ -15,7 +15,7 @@ func (s *Server) rulePage(r *request) *page {
 		}
 		t := &table{Title: "About this finding", Head: []string{"What", "Value"}, Plain: true}
 		t.add(dim("Severity"), text(rule.Severity))
-		t.add(dim("Effect"), text(rule.Effect))
+		t.add(dim("Effect"), text(strings.ReplaceAll(rule.Effect, "`", "")))
 		t.add(dim("What to do"), text(strings.ReplaceAll(rule.Cure, "`", "")))
 		for _, command := range rule.Commands {
 			t.add(dim("Command"), ident(command))

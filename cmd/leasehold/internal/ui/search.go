@@ -74,6 +74,9 @@ func (s *Server) find(r *request, question *adminv1.FindRequest) (*adminv1.FindR
 	}
 	switch status.Code(err) {
 	case codes.OK:
+		if nodeclient.TooOld(question, answer) {
+			return nil, &page{Verdict: newVerdict(unknown, "The leases cannot be listed", answer.GetCutShort()+"."), status: http.StatusUnprocessableEntity}
+		}
 		return answer, nil
 	case codes.PermissionDenied:
 		return nil, &page{Verdict: newVerdict(unknown, "This page may not show customers", "To search, leasehold ui needs a certificate with the role support."), status: http.StatusForbidden}
