@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -22,7 +23,8 @@ type randomRelay struct {
 	name, id string   // id is empty if it sends none
 	policy   []string // the arguments of `relays add`
 	senders  []string
-	carried  []string // the leases in force that show that they have come through it
+	link4    int      // the IPv4 link on which it has an address in the policy; 0 for none
+	carried  []string // the leases in force that show that they have come through it, or else the IPv4 leases of its link
 }
 
 // randomNetwork is relays that share links, and the input of `feed push` for their clients.
@@ -39,6 +41,9 @@ func newRandomRelay(r *rand.Rand, network, number int) *randomRelay {
 	}
 	if x.policy = slices.Clone(x.senders); r.IntN(3) == 0 {
 		x.policy = []string{home + "/64"}
+	}
+	if x.link4 = r.IntN(3); x.link4 > 0 {
+		x.policy = append(x.policy, fmt.Sprintf("10.%d.%d.%d", network, x.link4, 200+number))
 	}
 	id := fmt.Sprintf("0003000102005e00%02x%02x", network, number)
 	if r.IntN(2) == 0 {
@@ -60,6 +65,7 @@ func newRandomNetwork(r *rand.Rand, network int) *randomNetwork {
 		fmt.Fprintf(&n.six, `{"change":"link","link":"l%d-%d","prefixes":["2001:db8:%[1]x:%[2]x::/64"]}`+"\n", network, link)
 		fmt.Fprintf(&n.four, `{"change":"link","link":"l%d-%d","prefixes":["10.%[1]d.%[2]d.0/24"]}`+"\n", network, link)
 	}
+	var unclaimed [links][]string // the IPv4 leases in force without a relay-id of the policy
 	for host := 1; host <= 60; host++ {
 		// There are fewer clients than leases, so some are behind several relays, or have left one.
 		x, link, mac := n.relays[r.IntN(len(n.relays))], 1+r.IntN(links-1), fmt.Sprintf("02000000%02x%02x", network, r.IntN(20))
@@ -80,6 +86,13 @@ func newRandomNetwork(r *rand.Rand, network int) *randomNetwork {
 			fmt.Fprintf(to, `{"change":"end","address":%q,%s,"reason":"released"}`+"\n", address, client)
 		} else if canBeTold := to == &n.six || slices.Contains(x.policy, x.id); canBeTold && relayData != "" { // IPv4 has only the relay-id
 			x.carried = append(x.carried, address)
+		} else if to == &n.four {
+			unclaimed[link] = append(unclaimed[link], address)
+		}
+	}
+	for _, x := range n.relays { // none of them ever asks
+		if !slices.ContainsFunc(x.carried, func(a string) bool { return strings.Contains(a, ".") }) {
+			x.carried = append(x.carried, unclaimed[x.link4]...)
 		}
 	}
 	return n
@@ -153,6 +166,17 @@ func TestARelayHasTheSameLeasesEverywhere(t *testing.T) {
 			leases := requireSame(x.name)
 			if slices.Sort(x.carried); !slices.Equal(leases, x.carried) {
 				t.Errorf("%s, added with %q, has\n%q, want\n%q", x.name, x.policy, leases, x.carried)
+			}
+		}
+		listed := strings.Join(clitest.JSONLines(t, node, "relays"), "\n")
+		for _, x := range n.relays {
+			if hasIPv6 := strings.Contains(strings.Join(x.carried, " "), ":"); hasIPv6 && !strings.Contains(listed, strconv.Quote(x.name)) {
+				t.Errorf("relays lacks %s, added with %q", x.name, x.policy)
+			}
+			if strings.HasSuffix(x.policy[0], "/64") && !slices.Contains(x.policy, "--relay-id") {
+				if _, _, errs := clitest.Run(t, "bindings", "--relay", x.senders[0], "--cluster", node.GRPC); !strings.Contains(errs, "one address of "+x.name) {
+					t.Errorf("bindings for one address of %s says %q", x.name, errs)
+				}
 			}
 		}
 		if network <= 4 { // a list has the first 200 customers

@@ -1333,7 +1333,7 @@ type Relay struct {
 	Configured bool                   `protobuf:"varint,4,opt,name=configured,proto3" json:"configured,omitempty"`         // whether the policy lists the relay
 	Stranger   bool                   `protobuf:"varint,5,opt,name=stranger,proto3" json:"stranger,omitempty"`             // whether the policy refuses this address
 	Leases     uint64                 `protobuf:"varint,6,opt,name=leases,proto3" json:"leases,omitempty"`                 // number of the relay's leases, IPv4 and IPv6 together
-	// How the relay's leases were identified: by "relay-id", "address" or "link". Empty if no leases were found.
+	// How the relay's leases were identified: by "relay-id", "address" or "link", or as in "address and link" if IPv6 and IPv4 differ. Empty if no leases were found.
 	MatchedBy        string          `protobuf:"bytes,7,opt,name=matched_by,json=matchedBy,proto3" json:"matched_by,omitempty"`
 	Sources          []string        `protobuf:"bytes,8,rep,name=sources,proto3" json:"sources,omitempty"`                                               // the sources of the relay's leases
 	Links            []*LinkCount    `protobuf:"bytes,9,rep,name=links,proto3" json:"links,omitempty"`                                                   // the links of the relay's leases, at most 20; set only if the request names one relay

@@ -139,7 +139,7 @@ func (n *RelayNames) Add(name string, relayID []byte, addresses ...netip.Prefix)
 // OfEvent returns the name of the relay of an event's lease, or "".
 func (n *RelayNames) OfEvent(l EventLease) string {
 	link, _ := netip.ParseAddr(l.Relay) // an IPv4 lease has none
-	return cmp.Or(n.byID[l.RelayID], n.nameAt(link))
+	return cmp.Or(n.byID[l.RelayID], n.At(link))
 }
 
 // Of returns a name for each level of a lease's relay chain, or for its option 82. The name is empty if the relay is not in the policy.
@@ -150,13 +150,14 @@ func (n *RelayNames) Of(b *adminv1.Binding) (names []string) {
 	c := binding.Chain(b.GetRelayChain())
 	from := c.Sender()
 	for l := range c.Levels {
-		names = append(names, cmp.Or(n.byID[Printable(FindOption(l.Options, dhcpv6.OptionRelayID))], n.nameAt(from), n.nameAt(l.Link)))
+		names = append(names, cmp.Or(n.byID[Printable(FindOption(l.Options, dhcpv6.OptionRelayID))], n.At(from), n.At(l.Link)))
 		from = l.Peer
 	}
 	return names
 }
 
-func (n *RelayNames) nameAt(a netip.Addr) string {
+// At returns the name of the relay that has an address, or "".
+func (n *RelayNames) At(a netip.Addr) string {
 	if a.IsUnspecified() || a.IsLinkLocalUnicast() { // many relays may have the same address
 		return ""
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -38,6 +39,15 @@ type Relay struct {
 	Name      string   `yaml:"name" json:"name"`
 	Addresses []string `yaml:"addresses" json:"addresses"`         // addresses or prefixes
 	RelayID   string   `yaml:"relay_id" json:"relay_id,omitempty"` // in hex
+}
+
+// InitEntryName is the name of the entry with which `leasehold init` allows all relays.
+const InitEntryName = "relays"
+
+// IsGroup reports whether the entry may stand for several devices. Such an entry has no relay-id, and either contains a whole prefix or is the
+// entry that `leasehold init` wrote.
+func (r *Relay) IsGroup() bool {
+	return r.RelayID == "" && (r.Name == InitEntryName || slices.ContainsFunc(r.Prefixes(), func(p netip.Prefix) bool { return !p.IsSingleIP() }))
 }
 
 // Prefixes returns the relay's addresses as prefixes. The relay must already be validated.

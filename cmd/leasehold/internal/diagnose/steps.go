@@ -285,3 +285,6 @@ func allowedStep(report *adminv1.RelayReport, r *adminv1.Relay) Step {
 func wasAdmitted(q *adminv1.RelayQuery) bool {
 	return gotWholeAnswer(q) || q.GetEnd() == adminv1.RelayQuery_CUT_OFF || q.GetEnd() == adminv1.RelayQuery_UNANSWERED
 }
+
+// MatchedByLink is in Relay.matched_by if leases count for a relay only because they are on its links.
+const MatchedByLink = "link"

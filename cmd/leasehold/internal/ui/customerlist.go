@@ -40,6 +40,12 @@ func customersTable(customers []clientinfo.Customer) *table {
 	return t
 }
 
+const byLinkNote = "Leases that were found by their link may have come through another relay on that link: IPv4 leases do not store their relay's address."
+
+func isMatchedByLink(x *adminv1.Relay) bool {
+	return strings.Contains(x.GetMatchedBy(), diagnose.MatchedByLink)
+}
+
 func relayLeasesHref(name string) string { return "leases?relay=" + url.QueryEscape(name) }
 
 // relayLeasesPage lists the customers behind a relay, with the leases that the relay's page counts.
@@ -52,7 +58,7 @@ func (s *Server) relayLeasesPage(r *request) (p *page) {
 	} else if len(found) == 0 {
 		return noSuchRelayPage(name)
 	}
-	// An older node can search only for the relay-id, or for one address.
+	// An older node ignores Relay. It needs a text that it can read, to give the answer that shows its age.
 	forOldNode, _, _ := strings.Cut(cmp.Or(binding.FormatDUID(found[0].GetRelayId()), strings.Join(found[0].GetAddresses(), "/"), name), "/")
 	question := &adminv1.FindRequest{Relay: name, Text: forOldNode, Customers: !export, Export: export}
 	answer, failed := s.find(r, question)
@@ -74,10 +80,10 @@ func (s *Server) relayLeasesPage(r *request) (p *page) {
 	leases, people := formatCount(len(clientinfo.Customer(p.Clients).Leases()), "lease", "leases"), formatCount(len(customers), "customer", "customers")
 	p.Verdict = newVerdict(note, name+" has "+leases+" of "+people, "These are the leases in force behind this relay. A customer may have others elsewhere.")
 	if answer.GetCutShort() != "" || slices.ContainsFunc(p.Clients, lacksLeases) {
-		p.Verdict = newVerdict(note, "The first "+people+" behind "+name, "This list has "+leases+".")
-		if answer.RelayLeases != nil {
-			p.Verdict.Lead += " The relay has " + formatNumber(answer.GetRelayLeases()) + "."
-		}
+		p.Verdict = newVerdict(note, "The first "+people+" behind "+name, "This list has "+leases+". The relay has "+formatNumber(answer.GetRelayLeases())+".")
+	}
+	if slices.ContainsFunc(found, isMatchedByLink) {
+		p.Verdict.Lead = joinSentences(p.Verdict.Lead, byLinkNote)
 	}
 	p.finishAnswer(r, answer)
 	return p

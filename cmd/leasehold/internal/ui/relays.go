@@ -195,6 +195,11 @@ func (s *Server) relayPage(r *request) *page {
 	}
 	if len(found) > 1 && relayHandle(found[0]) != name {
 		p := matchingRelaysPage(r, relayList{report, found}, "Each address that asks is a relay of its own.")
+		for _, row := range p.Tables[0].Rows {
+			if row[0].Href == subjectCell(diagnose.Relay, name).Href { // the entry itself, which has further leases
+				row[0].Href = relayLeasesHref(name)
+			}
+		}
 		p.Actions = append(p.Actions, link("Show their leases", relayLeasesHref(name)))
 		return p
 	}
@@ -251,6 +256,9 @@ func buildRelayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *
 	links := linksTable(x.GetLinks())
 	links.Title, links.Empty = "Links behind it", "No lease is known to have come through it."
 	links.labels["Prefix pools"] = "" // there is no room for them
+	if isMatchedByLink(x) {
+		links.Below = joinSentences(links.Below, byLinkNote)
+	}
 	known := &table{Title: "Known as", Head: []string{"What", "Value"}, Plain: true}
 	known.add(dim("Addresses"), ident(strings.Join(x.GetAddresses(), " ")))
 	known.add(dim("Relay-id"), ident(cmp.Or(id, "not known")))

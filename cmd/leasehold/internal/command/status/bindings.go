@@ -70,7 +70,11 @@ func BindingsCommand() *cobra.Command {
 			if err := f.resolveRelayName(cmd.Context(), &call); err != nil {
 				return err
 			}
-			return f.run(cmd, &call, &p)
+			if err := f.run(cmd, &call, &p); err != nil {
+				return err
+			}
+			f.tellPartOfGroup(cmd, &call)
+			return nil
 		},
 	}
 	call.Flags(c)

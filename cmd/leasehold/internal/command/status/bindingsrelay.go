@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
 	"github.com/leasehold/leasehold/internal/shell"
@@ -69,13 +70,7 @@ func (f *bindingFilter) resolveRelayName(ctx context.Context, call *cli.AdminCal
 		return nil
 	}
 	_, notAnID := typed.ID(f.relayID)
-	ctx, cancel := context.WithTimeout(ctx, 3*policyTimeout) // time to connect, too
-	defer cancel()
-	var policy config.Policy
-	unread := call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
-		policy, err = getPolicy(ctx, conn)
-		return err
-	})
+	policy, unread := askForPolicy(ctx, call)
 	i := slices.IndexFunc(policy.Relays, func(r config.Relay) bool { return r.Name == f.relayID })
 	switch {
 	case i >= 0 && policy.Relays[i].RelayID != "":
@@ -89,6 +84,29 @@ func (f *bindingFilter) resolveRelayName(ctx context.Context, call *cli.AdminCal
 		return fmt.Errorf("--relay-id: %w. If it is the name of a relay, the policy must be read: %w", notAnID, unread)
 	}
 	return fmt.Errorf("--relay-id: no relay of the policy has this name, and it is no id: %w", notAnID)
+}
+
+// tellPartOfGroup says so if --relay is an address in the prefix of an entry: the list has that entry's name, but not all its leases.
+func (f *bindingFilter) tellPartOfGroup(cmd *cobra.Command, call *cli.AdminCall) {
+	a, err := typed.Address(f.relay)
+	if err != nil {
+		return
+	}
+	policy, _ := askForPolicy(cmd.Context(), call) // without it, the list has no names either
+	name := clientinfo.NewRelayNames(policy).At(a)
+	if slices.ContainsFunc(policy.Relays, func(r config.Relay) bool { return r.Name == name && r.IsGroup() }) {
+		terminal.Fprintf(cmd.ErrOrStderr(), "leasehold: these are only the leases of %s, one address of %s. For all: leasehold bindings --relay %s\n", a, name, shell.Word(name))
+	}
+}
+
+func askForPolicy(ctx context.Context, call *cli.AdminCall) (policy config.Policy, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 3*policyTimeout) // time to connect, too
+	defer cancel()
+	err = call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+		policy, err = getPolicy(ctx, conn)
+		return err
+	})
+	return policy, err
 }
 
 // getPolicy returns the cluster's policy, which may be empty. That needs a leader, and the role of an operator.

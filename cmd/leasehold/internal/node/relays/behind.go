@@ -34,26 +34,53 @@ func (s *Service) LeasesBehind(ctx context.Context, view *store.View, name strin
 	return c.leasesOf(joinRelays(roster, records, c, time.Now()).named(name)), nil
 }
 
-// leasesOf returns the leases that matchLeases has found for any of the relays.
-func (c *census) leasesOf(relays []*relay) *admin.RelayLeases {
-	out, links := &admin.RelayLeases{}, map[binding.LinkID]bool{}
-	var paths [2]map[int]bool
-	var wholeLinks [2]map[binding.LinkID]bool
-	for n := range paths {
-		counted := c.ofFamily(n == 1)
-		paths[n], wholeLinks[n] = map[int]bool{}, map[binding.LinkID]bool{}
+// claims are the leases that matchLeases has found for any of some relays, by family.
+type claims [2]struct {
+	paths      map[int]bool
+	wholeLinks map[binding.LinkID]bool
+}
+
+func claimsOf(relays []*relay) *claims {
+	var all claims
+	for n := range all {
+		all[n].paths, all[n].wholeLinks = map[int]bool{}, map[binding.LinkID]bool{}
 		for _, x := range relays {
 			for _, i := range x.families[n].paths {
-				paths[n][i], links[counted.paths[i].link] = true, true
+				all[n].paths[i] = true
 			}
 			for _, id := range x.families[n].wholeLinks {
-				wholeLinks[n][id], links[id] = true, true
+				all[n].wholeLinks[id] = true
 			}
 		}
-		out.Count += counted.leasesOn(slices.Collect(maps.Keys(paths[n])))
-		for id := range wholeLinks[n] {
+	}
+	return &all
+}
+
+// cover reports whether all leases of x are among the claims.
+func (all *claims) cover(x *relay, c *census) bool {
+	for n, claimed := range all {
+		lacksLink := func(id binding.LinkID) bool {
+			on := c.ofFamily(n == 1).links[id]
+			return !claimed.wholeLinks[id] && on != nil && on.withoutRelayData > 0
+		}
+		if f := &x.families[n]; slices.ContainsFunc(f.paths, func(i int) bool { return !claimed.paths[i] }) || slices.ContainsFunc(f.wholeLinks, lacksLink) {
+			return false
+		}
+	}
+	return true
+}
+
+// leasesOf returns the leases that matchLeases has found for any of the relays.
+func (c *census) leasesOf(relays []*relay) *admin.RelayLeases {
+	out, all, links := &admin.RelayLeases{}, claimsOf(relays), map[binding.LinkID]bool{}
+	for n, claimed := range all {
+		counted := c.ofFamily(n == 1)
+		for i := range claimed.paths {
+			out.Count, links[counted.paths[i].link] = out.Count+counted.paths[i].leases, true
+		}
+		for id := range claimed.wholeLinks {
 			if on := counted.links[id]; on != nil {
-				out.Count += on.withoutRelayData
+				out.Count, links[id] = out.Count+on.withoutRelayData, true
 			}
 		}
 	}
@@ -66,10 +93,10 @@ func (c *census) leasesOf(relays []*relay) *admin.RelayLeases {
 		n := binding.FamilyOf(e.Prefix.Addr())
 		relayID4, relayed := readRelayData(e)
 		if !relayed {
-			return wholeLinks[n][id]
+			return all[n].wholeLinks[id]
 		}
 		key, _ = appendPathKey(key[:0], id, e, relayID4)
-		return paths[n][c.ofFamily(n == binding.IPv4).known[string(key)]]
+		return all[n].paths[c.ofFamily(n == binding.IPv4).known[string(key)]]
 	}
 	return out
 }

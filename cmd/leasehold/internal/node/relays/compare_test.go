@@ -83,7 +83,7 @@ func TestGreenNeedsEvidence(t *testing.T) {
 		"a new address":               {queries: []query{id(me, 1, 10, 90), with(id(stranger, 1, 0, 50), &adminv1.RelayQuery{End: adminv1.RelayQuery_REFUSED})}, want: "relay-unknown"},
 		"its certificate ends":        {queries: []query{id(me, 1, 10, 50)}, ends: 24 * time.Hour, want: "ok relay-certificate:10"},
 	} {
-		p := config.Policy{Relays: []config.Relay{{Name: initEntryName, Addresses: []string{"3fff::/64"}}}}
+		p := config.Policy{Relays: []config.Relay{{Name: config.InitEntryName, Addresses: []string{"3fff::/64"}}}}
 		if tc.restricted {
 			errtest.Must(t, json.Unmarshal([]byte(`[{"prefixes":["3fff::/64"],"restricted":{"links":["2001:db8:2::/64"]}}]`), &p.Requestors))
 		}

@@ -1,6 +1,7 @@
 package relays
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -108,6 +109,38 @@ func TestQueriesOfALostNodeAreNotMissed(t *testing.T) {
 		}}
 		if got := joinRelays(r, m, c, now).report().GetUnaskedLeases(); got != tc.want {
 			t.Errorf("%+v: nobody has asked for %d leases", tc, got)
+		}
+	}
+}
+
+func TestLeasesOfRelaysThatHaveNotAsked(t *testing.T) {
+	c := onlyIPv4(t)
+	entry := func(name, address string) config.Relay { return config.Relay{Name: name, Addresses: []string{address}} }
+	for name, tc := range map[string]struct {
+		policy        []config.Relay
+		asker, search string
+		want          string
+	}{
+		"an address on the link": {[]config.Relay{entry("a", "198.51.100.1")}, "", "", "a 16"},
+		"two on one link":        {[]config.Relay{entry("a", "198.51.100.1"), entry("b", "198.51.100.2")}, "", "", "a 16, b 16"},
+		"beside one with a relay-id": {
+			[]config.Relay{entry("a", "198.51.100.1"), {Name: "b", Addresses: []string{"198.51.100.2"}, RelayID: "62:6e:67"}}, "", "", "a 12, b 4"},
+		"a prefix around the link":    {[]config.Relay{entry("pfx", "198.51.0.0/16")}, "", "", "pfx 16"},
+		"a prefix, and another asks":  {[]config.Relay{entry("pfx", "198.51.100.0/30"), entry("lo", "127.0.0.1")}, "127.0.0.1", "", "lo 0, pfx 16"},
+		"a prefix of a named relay":   {[]config.Relay{entry("pfx", "198.51.100.0/30"), entry("a", "198.51.100.1"), entry("lo", "127.0.0.1")}, "127.0.0.1", "", "a 16, lo 0"},
+		"a member has all leases":     {[]config.Relay{entry("pfx", "198.51.0.0/16")}, "198.51.100.1", "pfx", "198.51.100.1 16"},
+		"a member has not all leases": {[]config.Relay{entry("pfx", "198.51.0.0/16")}, "198.51.7.1", "pfx", "198.51.7.1 0, pfx 16"},
+	} {
+		var m queryRecords
+		if tc.asker != "" {
+			m.requestors = []*adminv1.Requestor{{Address: tc.asker, Allowed: true, Queries: []*adminv1.RelayQuery{{Kind: adminv1.RelayQuery_UDP}}}}
+		}
+		var got []string
+		for _, x := range joinRelays(newRoster(config.Policy{Relays: tc.policy}, &leasequery.Policy{}), m, c, time.Now()).list(tc.search) {
+			got = append(got, fmt.Sprint(x.GetName(), " ", x.GetLeases()))
+		}
+		if strings.Join(got, ", ") != tc.want {
+			t.Errorf("%s: %q, want %s", name, got, tc.want)
 		}
 	}
 }

@@ -25,7 +25,7 @@ type relay struct {
 	prefixes []netip.Prefix
 	links    []binding.LinkID // the links of its leases
 
-	group     *config.Relay         // the policy entry that allows this relay as part of a group of addresses (see isGroup), or nil
+	group     *config.Relay         // the policy entry that allows this relay as part of a group of addresses (see IsGroup), or nil
 	certified *adminv1.Requestor    // the node's record that has the relay's newest certificate, or nil
 	noRoute   []*adminv1.RelayQuery // for each node that has lost its route to the relay, the relay's last query at that node
 	forgotten bool                  // whether a node's record of this relay is full, so that some queries may be missing
@@ -38,20 +38,21 @@ type joinedRelays struct {
 	records queryRecords
 	census  *census // nil until the leases have been counted for the first time
 	now     time.Time
-	seen    []*relay                 // the relays that have asked, sorted by name
-	known   map[*config.Relay]*relay // for each policy entry that names one relay, that relay if it has asked
-	owners  map[string]string        // relay names by relay-id
-	groups  map[*config.Relay]bool   // true for a group entry of the policy if a relay in its addresses has asked, even one with its own entry
-	askers  map[selector][]*relay    // for each selector, the relays that used it in their newest round of queries
-	byLink  map[netip.Prefix]string  // see relaysByLink
+	seen    []*relay                   // the relays that have asked, sorted by name
+	known   map[*config.Relay]*relay   // for each policy entry that names one relay, that relay if it has asked
+	owners  map[string]string          // relay names by relay-id
+	members map[*config.Relay][]*relay // for each group entry of the policy, the relays in it that have asked and have no entry of their own
+	askers  map[selector][]*relay      // for each selector, the relays that used it in their newest round of queries
+	byLink  map[netip.Prefix]string    // see relaysByLink
 
 	anyAsked bool // whether a relay has asked, from an address in an entry of the policy
 	declined declinedPools
+	claimed  *claims // the leases of all relays that are no group; see onlyAllows
 }
 
 func joinRelays(r *roster, m queryRecords, c *census, now time.Time) *joinedRelays {
 	j := &joinedRelays{roster: r, records: m, census: c, now: now, known: map[*config.Relay]*relay{}, owners: maps.Clone(r.owners),
-		groups: map[*config.Relay]bool{}, askers: map[selector][]*relay{}}
+		members: map[*config.Relay][]*relay{}, askers: map[selector][]*relay{}}
 	others := map[netip.Addr]*relay{}
 	for _, requestor := range m.requestors {
 		a, err := netip.ParseAddr(requestor.GetAddress())
@@ -59,7 +60,7 @@ func joinRelays(r *roster, m queryRecords, c *census, now time.Time) *joinedRela
 			continue
 		}
 		var x *relay
-		if named, ok := r.byAddress.Lookup(a); ok && !isGroup(named) {
+		if named, ok := r.byAddress.Lookup(a); ok && !named.IsGroup() {
 			if x = j.known[named]; x == nil {
 				x = configuredRelay(named)
 				j.known[named], j.seen = x, append(j.seen, x)
@@ -88,12 +89,10 @@ func joinRelays(r *roster, m queryRecords, c *census, now time.Time) *joinedRela
 		slices.SortStableFunc(x.Queries, func(a, b *adminv1.RelayQuery) int { return cmp.Compare(b.GetLastMs(), a.GetLastMs()) })
 		markTrials(x.Queries)
 		x.Trial = !x.Configured && !diagnose.AskedItself(x.Queries)
-		for _, p := range x.prefixes {
-			for _, entry := range r.byAddress.Supernets(p) {
-				j.groups[entry] = j.groups[entry] || !x.Trial && isGroup(entry)
-				j.anyAsked = j.anyAsked || !x.Trial
-			}
+		if !x.Trial && x.group != nil {
+			j.members[x.group] = append(j.members[x.group], x)
 		}
+		j.anyAsked = j.anyAsked || x.Configured || !x.Trial && x.group != nil
 		j.classifyQueries(x)
 	}
 	for _, x := range j.seen {
@@ -143,9 +142,36 @@ func queriesOfFamily(queries []*adminv1.RelayQuery, ipv4 bool) []*adminv1.RelayQ
 	return slices.DeleteFunc(slices.Clone(queries), other)
 }
 
-// onlyAllows reports whether an entry of the policy is no relay, but only allows addresses. While no relay at all has asked, such an entry stands
-// for those that are expected.
-func (j *joinedRelays) onlyAllows(entry *config.Relay) bool { return j.anyAsked && isGroup(entry) }
+// onlyAllows reports whether an entry of the policy is no relay, but only allows addresses. That is a group for which its members stand, or
+// which has no leases of its own. While no relay at all has asked, a group stands for those that are expected.
+func (j *joinedRelays) onlyAllows(entry *config.Relay) bool {
+	if !j.anyAsked || !entry.IsGroup() {
+		return false
+	}
+	x := j.unaskedRelay(entry)
+	if len(j.members[entry]) > 0 || x.Leases == 0 {
+		return true
+	}
+	if j.claimed == nil {
+		others := slices.DeleteFunc(slices.Clone(j.seen), func(x *relay) bool { return x.Trial || x.Stranger })
+		for i := range j.roster.relays {
+			if r := &j.roster.relays[i]; j.known[r] == nil && !r.IsGroup() {
+				others = append(others, j.unaskedRelay(r))
+			}
+		}
+		j.claimed = claimsOf(others)
+	}
+	return j.claimed.cover(x, j.census)
+}
+
+// unaskedRelay returns an entry of the policy with the leases that it has without any query.
+func (j *joinedRelays) unaskedRelay(entry *config.Relay) *relay {
+	x := configuredRelay(entry)
+	if j.matchLeases(x); entry.IsGroup() {
+		x.prefixes = nil // an address in it is a relay of its own
+	}
+	return x
+}
 
 // report returns what is known about all relays together.
 func (j *joinedRelays) report() *adminv1.RelayReport {
@@ -213,11 +239,12 @@ func (j *joinedRelays) report() *adminv1.RelayReport {
 func (j *joinedRelays) named(name string) []*relay {
 	all := slices.Clone(j.seen)
 	for i := range j.roster.relays {
-		if r := &j.roster.relays[i]; j.known[r] == nil && (!j.onlyAllows(r) || name != "" && !j.groups[r]) {
-			x := configuredRelay(r)
-			if j.matchLeases(x); isGroup(r) {
-				x.prefixes = nil // an address in it is a relay of its own
-			}
+		r := &j.roster.relays[i]
+		if j.known[r] != nil || name != r.Name && j.onlyAllows(r) {
+			continue
+		}
+		// The name of a group finds all its leases, whichever of its members have asked.
+		if x := j.unaskedRelay(r); len(j.members[r]) == 0 || !claimsOf(j.members[r]).cover(x, j.census) {
 			all = append(all, x)
 		}
 	}

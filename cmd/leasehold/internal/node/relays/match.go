@@ -5,8 +5,11 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
+
+	"github.com/gaissmai/bart"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -154,18 +157,19 @@ func (x *relay) pathsWithoutID(r *roster, c *census, withID []int) []int {
 		}
 		seen[id] = true
 		for _, i := range c.index().onLink[id] {
-			if !c.index().hasRelayID[i] && !slices.ContainsFunc(c.paths[i].relays, isOtherRelay) {
+			if c.index().relayID[i] == "" && !slices.ContainsFunc(c.paths[i].relays, isOtherRelay) {
 				paths = append(paths, i)
 			}
 		}
 	}
 	slices.Sort(paths)
-	return slices.DeleteFunc(slices.Compact(paths), func(i int) bool { return c.index().hasRelayID[i] })
+	return slices.DeleteFunc(slices.Compact(paths), func(i int) bool { return c.index().relayID[i] != "" })
 }
 
 // matchFamily finds the relay's leases in one address family, and adds their counts to x. It uses ownPaths. If that finds no leases, it uses
 // the links that the relay asks for. For DHCPv4 it then also uses the links that contain an address of the relay: IPv4 leases do not store
-// their relay's address, but a relay has an address (giaddr) on each of its links.
+// their relay's address, but a relay has an address (giaddr) on each of its links. Nothing tells apart two relays on one link, except a
+// relay-id that the policy gives to the other.
 func (x *relay) matchFamily(r *roster, c *census, ipv4 bool, f *family, configured, asked []byte) {
 	paths, by, certain := x.ownPaths(c, configured, asked)
 	if by == diagnose.ByRelayID && len(paths) > 0 && !ipv4 {
@@ -176,10 +180,10 @@ func (x *relay) matchFamily(r *roster, c *census, ipv4 bool, f *family, configur
 		links[c.paths[i].link] = true
 	}
 	if f.paths, f.certain, f.byLinks = slices.Clone(paths), certain, len(paths) == 0; f.byLinks {
-		links, by = c.selectedBy(f.listings).links, "link"
+		links, by = c.selectedBy(f.listings).links, diagnose.MatchedByLink
 		for _, p := range x.prefixes {
-			for id := range c.table.Containing(p.Addr()) {
-				if ipv4 && len(f.queries) > 0 && p.Addr().Is4() {
+			if ipv4 && p.Addr().Is4() {
+				for _, id := range c.linksAt(p) {
 					links[id] = true
 				}
 			}
@@ -196,6 +200,9 @@ func (x *relay) matchFamily(r *roster, c *census, ipv4 bool, f *family, configur
 			f.paths = append(f.paths, c.index().onLink[id]...)
 		}
 	}
+	if f.byLinks && ipv4 {
+		f.paths = slices.DeleteFunc(f.paths, func(i int) bool { return r.owners[c.index().relayID[i]] != "" })
+	}
 	for _, i := range f.paths {
 		if x.Unrenewed += c.paths[i].unrenewed; !slices.Contains(x.Sources, c.paths[i].source) {
 			x.Sources = append(x.Sources, c.paths[i].source)
@@ -204,28 +211,44 @@ func (x *relay) matchFamily(r *roster, c *census, ipv4 bool, f *family, configur
 	if leases += c.leasesOn(f.paths); ipv4 {
 		x.LeasesIpv4 = leases
 	}
-	if x.Leases += leases; leases > 0 {
-		x.MatchedBy = cmp.Or(x.MatchedBy, by)
+	if x.Leases += leases; leases > 0 && x.MatchedBy != by {
+		x.MatchedBy = strings.TrimPrefix(x.MatchedBy+" and "+by, " and ")
 	}
+}
+
+// linksAt returns the links that contain an address or a prefix of a relay, or are inside that prefix.
+func (c *census) linksAt(p netip.Prefix) []binding.LinkID {
+	links := slices.Collect(c.table.Containing(p.Addr()))
+	for _, inside := range c.index().links.Subnets(p) {
+		links = append(links, inside...)
+	}
+	return links
 }
 
 // pathIndex lists the paths on each link, and says which paths have a relay-id. It is built on first use.
 type pathIndex struct {
-	once       sync.Once
-	onLink     map[binding.LinkID][]int
-	hasRelayID []bool
+	once    sync.Once
+	onLink  map[binding.LinkID][]int
+	relayID []string                     // of each path; any of them if it has several
+	links   bart.Table[[]binding.LinkID] // the links that have leases, by their prefixes
 }
 
 func (c *census) index() *pathIndex {
 	x := &c.pathIndex
 	x.once.Do(func() {
-		x.onLink, x.hasRelayID = map[binding.LinkID][]int{}, make([]bool, len(c.paths))
+		x.onLink, x.relayID = map[binding.LinkID][]int{}, make([]string, len(c.paths))
 		for i, p := range c.paths {
 			x.onLink[p.link] = append(x.onLink[p.link], i)
 		}
-		for _, paths := range c.byRelayID {
+		for id, paths := range c.byRelayID {
 			for _, i := range paths {
-				x.hasRelayID[i] = true
+				x.relayID[i] = id
+			}
+		}
+		for id := range c.links {
+			for _, p := range c.table.Prefixes(id) {
+				others, _ := x.links.Get(p)
+				x.links.Insert(p, append(others, id))
 			}
 		}
 	})

@@ -114,7 +114,7 @@ func (j *joinedRelays) nameRelayOf(p renewals.Place) string {
 	if name := j.owners[string(id)]; name != "" {
 		return name
 	}
-	if entry, ok := j.roster.byAddress.Lookup(p.Sender); ok && !isGroup(entry) {
+	if entry, ok := j.roster.byAddress.Lookup(p.Sender); ok && !entry.IsGroup() {
 		return entry.Name
 	}
 	if name := j.relaysByLink()[p.Link]; name != "" {
@@ -155,7 +155,7 @@ func (j *joinedRelays) relaysByLink() map[netip.Prefix]string {
 		}
 	}
 	for i := range j.roster.relays {
-		if r := &j.roster.relays[i]; !isGroup(r) {
+		if r := &j.roster.relays[i]; !r.IsGroup() {
 			for _, p := range r.Prefixes() {
 				for id := range j.census.table.Containing(p.Addr()) {
 					add(id, r.Name)

@@ -43,15 +43,6 @@ func (r *roster) stanzaName(a netip.Addr) string {
 	return ""
 }
 
-// initEntryName is the name of the entry with which `leasehold init` allows all relays.
-const initEntryName = "relays"
-
-// isGroup reports whether a relay entry of the policy may stand for several devices. Such an entry has no relay-id, and either contains a
-// whole prefix or is the entry that `leasehold init` wrote.
-func isGroup(r *config.Relay) bool {
-	return r.RelayID == "" && (r.Name == initEntryName || slices.ContainsFunc(r.Prefixes(), func(p netip.Prefix) bool { return !p.IsSingleIP() }))
-}
-
 // stanzaOf returns the stanza that gives a requestor its rights; nil if there is none.
 func (r *roster) stanzaOf(address, certificate string) *leasequery.Requestor {
 	stanza, known := r.requestors.LookupNames([]string{certificate})
