@@ -152,7 +152,7 @@ faults-long: test-tools
 	$(PASSED)
 
 faults-elections: test-tools
-	LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 40m -run '^(TestUDPWhileTheLeaderIsKilled|TestLeaderLinkDown|TestLeaderOfMixedClusterIsReplaced|TestNoElectionUnderLoad|TestNoElectionByARejectedFollower|TestNoElectionByARejectedPort|TestNoElectionWithDelay|TestRoundTripTimes|TestKeepalivedMovesOnlyWhenItMust)$$/^200ms$$' ./cmd/leasehold/systemtest
+	LEASEHOLD_LONG=1 CGO_ENABLED=0 $(PART) -timeout 40m -run '^(TestUDPWhileTheLeaderIsKilled|TestLeaderLinkDown|TestNoElectionUnderLoad|TestNoElectionByARejectedFollower|TestNoElectionByARejectedPort|TestNoElectionWithDelay|TestRoundTripTimes|TestKeepalivedMovesOnlyWhenItMust)$$/^200ms$$' ./cmd/leasehold/systemtest
 	$(PASSED)
 
 faults-archive: test-tools

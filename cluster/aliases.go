@@ -14,10 +14,6 @@ import (
 // fails, the other node may still have carried it out.
 type Peers = contract.Peers
 
-// WitnessPeers extends Peers with a faster way to get a read index. The voter that sends the request acts as a witness: it confirms by itself
-// that the leader's term is still current. So the leader does not need to ask other voters.
-type WitnessPeers = contract.WitnessPeers
-
 // Reader identifies a node that asks the leader for a read index.
 type Reader = contract.Reader
 

@@ -33,11 +33,7 @@ func assemble(cfg Config, sm StateMachine, deps Deps, id Identity, revoked *stor
 
 	members := survey.New(n.replica, deps.Peers, func(ctx context.Context) (Description, error) { return n.Describe(ctx, false) }, log)
 
-	store, keepsDocuments := sm.(documents.Store) // StateMachine is released, so it cannot get these methods
-	if !keepsDocuments {
-		store = documents.None{}
-	}
-	n.documents = documents.New(store, deps.AssumeDocuments, log)
+	n.documents = documents.New(sm, deps.AssumeDocuments, log)
 
 	n.time = clustertime.New(clustertime.Config{ClockMaxStep: cfg.ClockMaxStep, HeartbeatTimeout: cfg.HeartbeatTimeout},
 		clustertime.Deps{Replica: n.replica, Survey: members, Machine: sm, Clock: deps.Clock, Wall: deps.Wall, Logger: log})
@@ -45,7 +41,7 @@ func assemble(cfg Config, sm StateMachine, deps Deps, id Identity, revoked *stor
 	n.voter = election.New(election.Config{
 		HeartbeatTimeout: cfg.HeartbeatTimeout, ElectionTimeout: cfg.ElectionTimeout, LeaderLease: cfg.LeaderLease,
 		ProbeInterval: cfg.probeInterval(), ProbeMisses: cfg.ProbeMisses, ProofInterval: cfg.ProofInterval,
-	}, n.replica, sm, log)
+	}, n.replica, log)
 
 	n.leader = leader.New(leader.Config{
 		RaftStallTimeout: cfg.RaftStallTimeout, ReadHold: cfg.ReadHold, ProofInterval: cfg.ProofInterval, TickInterval: cfg.TickInterval,
@@ -53,7 +49,7 @@ func assemble(cfg Config, sm StateMachine, deps Deps, id Identity, revoked *stor
 		OutageGap: cfg.OutageGap, AwaitAgents: cfg.AwaitAgents, AwaitBatch: cfg.AwaitBatch, AwaitNews: cfg.AwaitNews,
 		MaintainLimit: cfg.MaintainLimit, MaxInFlight: cfg.MaxInFlight, MaxEntry: cfg.MaxEntry, ServerDUID: cfg.ServerDUID, CatchUp: cfg.CatchUp,
 		FreshFor: cfg.freshFor(), IsolatedWithin: serving.IsolatedWithin(cfg.HeartbeatTimeout),
-	}, leader.Deps{Replica: n.replica, Survey: members, Time: n.time, Documents: n.documents, Machine: sm, Logger: log, Feeders: deps.feeders()})
+	}, leader.Deps{Replica: n.replica, Survey: members, Time: n.time, Documents: n.documents, Machine: sm, Logger: log, Feeders: deps.Feeders})
 
 	n.reads = read.New(cfg.ReadHold, read.Deps{Replica: n.replica, Survey: members, Documents: n.documents, Leader: n.leader, Machine: sm, Peers: deps.Peers})
 
@@ -75,12 +71,4 @@ func assemble(cfg Config, sm StateMachine, deps Deps, id Identity, revoked *stor
 		TLS: deps.TLS, Revoked: revoked, HoldsReads: n.leader.HoldsReads, Unclear: n.roster.Unclear,
 	})
 	return n
-}
-
-// feeders returns Feeders, or else Feeds in that form, or nil.
-func (d Deps) feeders() func(source string, awaitsAgents bool) (connected, current bool) {
-	if d.Feeders != nil || d.Feeds == nil {
-		return d.Feeders
-	}
-	return func(source string, _ bool) (connected, current bool) { return d.Feeds(source) }
 }

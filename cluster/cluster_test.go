@@ -257,7 +257,7 @@ func TestNonVoterDoesNotConfirmReads(t *testing.T) {
 			c.Cut(m.Index, leader.Index)
 		}
 	}
-	if ri, err := leader.Node().ServeReadIndex(deadline(t), ""); !errors.Is(err, cluster.ErrNotLeader) {
+	if ri, _, err := leader.Node().ServeReadIndex(deadline(t), "", cluster.Reader{}); !errors.Is(err, cluster.ErrNotLeader) {
 		t.Errorf("read index of a leader that reaches no other voter: %+v, %v", ri, err)
 	}
 	c.Heal()

@@ -202,7 +202,7 @@ func requireTakenOut(t *testing.T, m *clustertest.Member) {
 	if age, ok := m.Node().Fresh(); ok {
 		t.Errorf("it calls itself fresh, by a proof of %v ago", age)
 	}
-	if _, err := m.Node().ServeReadIndex(deadline(t), ""); err == nil {
+	if _, _, err := m.Node().ServeReadIndex(deadline(t), "", cluster.Reader{}); err == nil {
 		t.Error("it gives read indexes")
 	}
 	if _, err := m.Node().Propose(deadline(t), fsm.AppendTick(nil, 1)); !errors.Is(err, cluster.ErrNotLeader) {

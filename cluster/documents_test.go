@@ -2,9 +2,6 @@ package cluster_test
 
 import (
 	"bytes"
-	"context"
-	"errors"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -89,7 +86,6 @@ func TestChangeOfADocumentReturnsWhenAllObey(t *testing.T) {
 			return nil
 		})
 	}})
-	c.Until("documents can be stored", func() bool { return c.Leader().FSM().Level() >= fsm.DocumentLevel })
 	c.Intercept(func(m clustertest.Message) error {
 		if m.Kind == clustertest.Describe && m.Reply {
 			asked.Add(1)
@@ -102,19 +98,4 @@ func TestChangeOfADocumentReturnsWhenAllObey(t *testing.T) {
 			t.Errorf("node %d obeys version %d, after the change to %d has returned", i, got, d.Version)
 		}
 	}
-}
-
-func TestChangeOfADocumentNamesTheNodeToUpgrade(t *testing.T) {
-	slowtest.Skip(t)
-	c := newAgeing(t, 2)
-	c.Until("the old node is named", func() bool {
-		c.leadByNewer(t)
-		_, err := c.Leader().Node().ChangeDocument(deadline(t), fsm.DocumentPolicy, "alice", func(fsm.Document) ([]byte, error) {
-			t.Error("the change was made")
-			return nil, context.Canceled
-		})
-		return errors.Is(err, cluster.ErrTooOld) && strings.HasSuffix(err.Error(), ": upgrade "+c.Member(2).Config().Name)
-	})
-	c.upgrade(2)
-	setPolicy(t, c.Cluster, []byte("now"))
 }

@@ -228,6 +228,8 @@ func (silence) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
-func (silence) Peers() []membership.Peer { return nil }
-func (silence) Settled() bool            { return true }
-func (silence) Learn(...membership.Peer) {}
+func (silence) Peers() []membership.Peer   { return nil }
+func (silence) Settled() bool              { return true }
+func (silence) Seeds() []membership.Seed   { return nil }
+func (silence) Foreign() []membership.Peer { return nil }
+func (silence) Learn(...membership.Peer)   {}

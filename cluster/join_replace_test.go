@@ -60,7 +60,7 @@ func TestReplacedLeaderOfAGrownCluster(t *testing.T) {
 	if old.Node().State() != "leader" {
 		t.Skip("the old leader has stepped down already: the machine is too busy for this test")
 	}
-	ri, proven, err := old.Node().ServeReadIndexFor(deadline(t), "", cluster.Reader{NodeID: voter.Node().ID()})
+	ri, proven, err := old.Node().ServeReadIndex(deadline(t), "", cluster.Reader{NodeID: voter.Node().ID()})
 	if err == nil {
 		t.Errorf("the old leader gives %+v, proven: %v, though another has committed entry %d in term %d", ri, proven, next.LastIndex(), next.Term())
 	}

@@ -5,37 +5,25 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
-// older is the state machine of a version that reads level 1 alone, and does not say so: it knows of no levels.
-type older struct {
-	*fsm.FSM
-	t *testing.T
-}
+// older is the state machine of the previous release.
+type older struct{ *fsm.FSM }
 
-// MaxLevel is what a node's description says that does not have the field.
-func (o older) MaxLevel() uint32 { return 0 }
-
-// ApplyBatch applies entries. One that the version does not know would have stopped it.
-func (o older) ApplyBatch(logs []*raft.Log) []any {
-	for _, l := range logs {
-		if l.Type == raft.LogCommand && fsm.Type(l.Data[3]) > fsm.TypeSettings {
-			o.t.Errorf("entry %d is a %v, which an older version does not know", l.Index, fsm.Type(l.Data[3]))
-		}
-	}
-	return o.FSM.ApplyBatch(logs)
-}
+// MaxLevel is the highest format level that it reads.
+func (older) MaxLevel() uint32 { return fsm.FloorLevel }
 
 // ageing is a cluster whose nodes are of the older version if their number is in old when they start.
 type ageing struct {
@@ -52,7 +40,7 @@ func newAgeing(t *testing.T, old ...int) *ageing {
 	}
 	c.Cluster = clustertest.New(t, clustertest.Options{Machine: func(m *clustertest.Member, sm *fsm.FSM) cluster.StateMachine {
 		if c.old[m.Index].Load() {
-			return older{sm, t}
+			return older{sm}
 		}
 		return sm
 	}})
@@ -65,8 +53,8 @@ func newAgeing(t *testing.T, old ...int) *ageing {
 	return c
 }
 
-// requireLevel1 waits until the leader has had time to raise the level, and wants that it has not.
-func (c *ageing) requireLevel1(t *testing.T, asks int) {
+// requireFloor waits until the leader has had time to raise the level, and wants that it has not.
+func (c *ageing) requireFloor(t *testing.T, asks int) {
 	t.Helper()
 	before := c.asked[asks].Load()
 	c.Until("the leader has asked again and again", func() bool {
@@ -74,7 +62,7 @@ func (c *ageing) requireLevel1(t *testing.T, asks int) {
 		return c.asked[asks].Load() >= before+6
 	})
 	for _, m := range c.Members() {
-		if m.Running() != nil && m.FSM().Level() != 1 {
+		if m.Running() != nil && m.FSM().Level() != fsm.FloorLevel {
 			t.Errorf("node %d is at level %d", m.Index, m.FSM().Level())
 		}
 	}
@@ -113,27 +101,30 @@ func TestLevelIsRaisedWhenEveryMemberReadsIt(t *testing.T) {
 	c.WaitReady(c.Member(3))
 	c.leadByNewer(t)
 	putLease(t, c.Cluster, 1, 0, 10)
-	c.requireLevel1(t, 2)
+	c.requireFloor(t, 2)
 	// A voter that is down may come back as it was.
 	c.Member(2).Stop()
-	c.requireLevel1(t, 3)
+	c.requireFloor(t, 3)
 	c.old[2].Store(false)
 	c.Member(2).Start()
 	c.WaitReady(c.Member(2))
 	// Now all voters read it. The non-voter must, too.
-	c.requireLevel1(t, 3)
+	c.requireFloor(t, 3)
 	// Going back is allowed until the level is raised, and joining.
 	c.old[2].Store(true)
 	c.Member(2).Restart()
 	c.WaitReady(c.Member(2))
 	c.leadByNewer(t)
 	putLease(t, c.Cluster, 2, 10, 10)
-	c.requireLevel1(t, 3)
+	c.requireFloor(t, 3)
 	c.upgrade(3)
-	c.requireLevel1(t, 2)
+	c.requireFloor(t, 2)
 	c.upgrade(2)
 	for _, m := range c.Members() {
 		c.Until("every node is at the highest level", func() bool { return m.FSM().Level() == fsm.MaxLevel })
+	}
+	for _, m := range c.Members() { // or the next release would refuse its data
+		c.Until("every node has a snapshot of that level", func() bool { return snapshotLevel(t, m) == fsm.MaxLevel })
 	}
 	putLease(t, c.Cluster, 3, 20, 10)
 	c.Until("checkpoints are agreed on", func() bool {
@@ -145,6 +136,21 @@ func TestLevelIsRaisedWhenEveryMemberReadsIt(t *testing.T) {
 	})
 	c.RequireSameState()
 	c.requireOlderIsRefused(t)
+}
+
+// snapshotLevel returns the highest format level among a node's finished snapshots; 0 if it has none.
+func snapshotLevel(t *testing.T, m *clustertest.Member) (level uint32) {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(m.Config().DataDir, "snapshots", "*[0-9]", "state.bin"))
+	errtest.Must(t, err)
+	for _, file := range files {
+		if b, err := os.ReadFile(file); err == nil { // else it has just been replaced
+			info, err := fsm.VerifySnapshot(bytes.NewReader(b))
+			errtest.Must(t, err)
+			level = max(level, info.Level)
+		}
+	}
+	return level
 }
 
 // requireOlderIsRefused wants the leader not to admit a node that cannot read the log.
@@ -160,12 +166,12 @@ func (c *ageing) requireOlderIsRefused(t *testing.T) {
 	c.old[4].Store(true)
 	old := c.Add(func(c *cluster.Config) { c.BootstrapExpect = 0 })
 	c.Until("the older node has asked to join", func() bool { return joins.Load() >= 4 })
-	r := cluster.JoinRequest{ID: old.Node().ID(), Name: "node-4", RaftAddress: old.RaftAddress(), GRPCAddress: old.GRPCAddress()}
+	r := cluster.JoinRequest{ID: old.Node().ID(), Name: "node-4", RaftAddress: old.RaftAddress(), GRPCAddress: old.GRPCAddress(), MaxLevel: fsm.FloorLevel}
 	err := atLeader(t, c.Cluster, func(n *cluster.Node) error {
 		_, err := n.Join(deadline(t), r)
 		return err
 	})
-	if !errors.Is(err, cluster.ErrTooOld) || !strings.Contains(err.Error(), fmt.Sprintf("levels up to 1, the cluster is at level %d", fsm.MaxLevel)) {
+	if !errors.Is(err, cluster.ErrTooOld) || !strings.Contains(err.Error(), fmt.Sprintf("levels up to %d, the cluster is at level %d", fsm.FloorLevel, fsm.MaxLevel)) {
 		t.Errorf("join of an older version: %v", err)
 	}
 	if n := len(c.Leader().Node().Members()); n != 4 {

@@ -41,10 +41,8 @@ type Deps struct {
 	Names     *dnscache.Cache   // resolves the members' host names; Node.Run refreshes it, and Peers should share it; nil: a new one
 	Wall      func() time.Time  // reads the wall clock; nil: time.Now
 	Host      *host.Host        // has the disk; nil: this machine
-	// Feeds reports whether an agent of the source is connected, and whether the source's agents have sent all changes that they know of. It
-	// is called only on the leader. If it is nil, the leader never waits for agents.
-	Feeds func(source string) (connected, current bool)
-	// Feeders is used instead of Feeds if it is set. It also gets the result of Node.AwaitsAgents, so that it need not call the node back.
+	// Feeders reports whether an agent of the source is connected, and whether the source's agents have sent all changes that they know of. It
+	// is called only on the leader, with the result of Node.AwaitsAgents. If it is nil, the leader never waits for agents.
 	Feeders   func(source string, awaitsAgents bool) (connected, current bool)
 	Policy    func() string                       // returns the value for Description.Policy; nil: that field stays empty
 	Intercept func(raft.Transport) raft.Transport // wraps Raft's transport, so that tests can inject faults; may be nil
@@ -57,6 +55,7 @@ type Deps struct {
 // StateMachine is the replicated state machine that a node runs. *fsm.FSM implements it.
 type StateMachine interface {
 	raft.BatchingFSM
+	documents.Store
 	// Applied returns the index of the newest applied log entry. Entries that are only queued do not count.
 	Applied() uint64
 	// Wait blocks until the log entry with the index has been applied. It returns the error of ctx if ctx ends first.
@@ -71,6 +70,12 @@ type StateMachine interface {
 	Settings() fsm.Settings
 	// MaintenanceDue reports whether a tick would expire, sweep or prune something.
 	MaintenanceDue() bool
+	// Ended returns the cluster time of the last tick that was allowed to end leases.
+	Ended() binding.Time
+	// Sources returns every source that has sent data.
+	Sources() []fsm.SourceState
+	// RaisedAt returns the index of a level entry that a snapshot should follow, or 0.
+	RaisedAt() uint64
 	// Level returns the format level that is active in the log.
 	Level() uint32
 	// MaxLevel returns the highest format level that the state machine can read.
@@ -82,9 +87,8 @@ type StateMachine interface {
 }
 
 var (
-	_ StateMachine    = (*fsm.FSM)(nil)
-	_ documents.Store = (*fsm.FSM)(nil)
-	_ partial.Node    = (*Node)(nil)
+	_ StateMachine = (*fsm.FSM)(nil)
+	_ partial.Node = (*Node)(nil)
 )
 
 // Node is a member of a cluster, or a node that is about to create or join one. Its methods may be called from any goroutine.
@@ -105,7 +109,8 @@ type Node struct {
 	gate      *serving.Gate
 }
 
-// Open checks the configuration, and reads or creates the node's identity. It starts nothing: call Run next.
+// Open checks the configuration, and reads or creates the node's identity. It converts the data of an older release, or refuses it
+// with an error that wraps fsm.ErrOld. It starts nothing: call Run next.
 func Open(cfg Config, sm StateMachine, deps Deps) (*Node, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
@@ -126,6 +131,9 @@ func Open(cfg Config, sm StateMachine, deps Deps) (*Node, error) {
 		cfg.RaftAddress = deps.Listener.Addr().String()
 	}
 	if err := storage.CheckNotDiverged(cfg.DataDir); err != nil {
+		return nil, err
+	}
+	if err := convertIfOld(cfg, deps.Logger); err != nil {
 		return nil, err
 	}
 	id, err := storage.LoadIdentity(cfg.DataDir)

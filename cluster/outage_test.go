@@ -28,7 +28,7 @@ func TestLeadersWaitForAgents(t *testing.T) {
 			}
 		},
 		Deps: func(_ *clustertest.Member, d *cluster.Deps) {
-			d.Feeds = func(string) (bool, bool) { return connected.Load(), current.Load() }
+			d.Feeders = func(string, bool) (bool, bool) { return connected.Load(), current.Load() }
 		},
 	})
 	m := c.Member(0)
@@ -47,7 +47,6 @@ func TestLeadersWaitForAgents(t *testing.T) {
 		t.Helper()
 		c.Until("the wait is over, and the leases that have run out have ended", func() bool { return !awaits() && bindings(t, m) == want })
 	}
-	c.Until("the format level has risen", func() bool { return m.FSM().Level() >= fsm.AwaitLevel })
 	put(t, c, func() []byte { return lease(t, 1, 1, 0, 10, 3600) })
 	put(t, c, func() []byte { return lease(t, 1, 2, 10, 5, 3*3600) })
 	put(t, c, func() []byte { return lease(t, 1, 3, 20, 5, 5*3600) })
@@ -108,11 +107,10 @@ func TestPausedLeaderWaitsForAgents(t *testing.T) {
 		Config:  func(_ int, conf *cluster.Config) { conf.OutageGap = time.Second },
 		Machine: func(_ *clustertest.Member, sm *fsm.FSM) cluster.StateMachine { return pausable{sm, &pause} },
 		Deps: func(_ *clustertest.Member, d *cluster.Deps) {
-			d.Feeds = func(string) (bool, bool) { return true, delivered.Load() }
+			d.Feeders = func(string, bool) (bool, bool) { return true, delivered.Load() }
 		},
 	})
 	m := c.Member(0)
-	c.Until("the format level has risen", func() bool { return m.FSM().Level() >= fsm.AwaitLevel })
 	c.Until("the leader ticks", func() bool { return m.FSM().Ended() > 0 })
 	put(t, c, func() []byte { return lease(t, 1, 1, 0, 10, 5) })
 	pause.Lock()

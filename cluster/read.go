@@ -79,20 +79,14 @@ func (n *Node) ExpectsLeases(v binding.View) bool {
 // error of the peer or of ctx.
 func (n *Node) ReadIndex(ctx context.Context) (ReadIndex, error) { return n.reads.ReadIndex(ctx) }
 
-// ServeReadIndex answers another node's request for a read index. This node must be the leader, and clusterID is the cluster id of the
-// requesting node. Errors: ErrNotLeader, ErrWrongCluster, ErrNotRunning, or the error of ctx.
-func (n *Node) ServeReadIndex(ctx context.Context, clusterID string) (ReadIndex, error) {
-	return n.reads.ServeReadIndex(ctx, clusterID)
-}
-
-// ServeReadIndexFor is like ServeReadIndex, but its Reader argument identifies the requesting node. Unless Reader.Idle is set, the leader
-// afterwards notifies that node of each commit immediately.
+// ServeReadIndex returns a log index that covers every entry committed before the call. It fails unless this node is the leader. Unless
+// by.Idle is set, the leader afterwards notifies the requesting node of each commit immediately.
 //
 // If the requesting node and the leader together are a majority of the voters, the leader asks no other voter, and the result "proven" is
 // false. The index is then valid only if the requesting node is not in a newer term when the answer arrives. This check is as safe as a
 // confirmation by other voters, because the requesting node checks its term after the call began.
-func (n *Node) ServeReadIndexFor(ctx context.Context, clusterID string, by Reader) (ri ReadIndex, proven bool, err error) {
-	return n.reads.ServeReadIndexFor(ctx, clusterID, by)
+func (n *Node) ServeReadIndex(ctx context.Context, clusterID string, by Reader) (ri ReadIndex, proven bool, err error) {
+	return n.reads.ServeReadIndex(ctx, clusterID, by)
 }
 
 // Snapshot takes a snapshot of this node's state, and returns a reader for the snapshot. fsm.VerifySnapshot and Restore can read this format.

@@ -30,7 +30,7 @@ func TestMinorityRefusesReads(t *testing.T) {
 	old := c.Leader()
 	rest := c.Others(old)
 	c.Partition([]int{old.Index}, []int{rest[0].Index, rest[1].Index})
-	if ri, err := old.Node().ServeReadIndex(deadline(t), ""); err == nil {
+	if ri, _, err := old.Node().ServeReadIndex(deadline(t), "", cluster.Reader{}); err == nil {
 		t.Errorf("a leader alone proves read index %d", ri.Index)
 	}
 	if _, err := old.Node().ReadIndex(deadline(t)); err == nil {
@@ -59,7 +59,7 @@ func TestMinorityRefusesReads(t *testing.T) {
 		return strings.Contains(strings.Join(old.Node().Reasons(), "\n"), "stale")
 	})
 	c.Until("a leader in the majority proves a read index", func() bool {
-		_, err := c.Leader(rest...).Node().ServeReadIndex(deadline(t), "")
+		_, _, err := c.Leader(rest...).Node().ServeReadIndex(deadline(t), "", cluster.Reader{})
 		return err == nil
 	})
 	c.Heal()
@@ -167,7 +167,7 @@ func TestReadIndexRefusesAnotherCluster(t *testing.T) {
 	c := clustertest.New(t, clustertest.Options{Voters: 1})
 	n := c.Leader().Node()
 	const other = "01234567-89ab-4def-8123-456789abcdef"
-	if _, err := n.ServeReadIndex(deadline(t), other); !errors.Is(err, cluster.ErrWrongCluster) {
+	if _, _, err := n.ServeReadIndex(deadline(t), other, cluster.Reader{}); !errors.Is(err, cluster.ErrWrongCluster) {
 		t.Errorf("read index for another cluster: %v", err)
 	}
 	if _, err := n.ServeTerm(other); !errors.Is(err, cluster.ErrWrongCluster) {
@@ -253,25 +253,25 @@ func TestVoterConfirmsTheTermItself(t *testing.T) {
 		{"no member", "01234567-89ab-4def-8123-456789abcdef", true},
 		{"who does not say", "", true},
 	} {
-		ri, proven, err := leader.Node().ServeReadIndexFor(deadline(t), "", cluster.Reader{NodeID: tc.id})
+		ri, proven, err := leader.Node().ServeReadIndex(deadline(t), "", cluster.Reader{NodeID: tc.id})
 		if err != nil || proven != tc.proven || ri.Term != leader.Node().Term() {
 			t.Errorf("%s: %+v, proven %v, %v", tc.who, ri, proven, err)
 		}
 	}
-	if _, _, err := voter.Node().ServeReadIndexFor(deadline(t), "", cluster.Reader{NodeID: voter.Node().ID()}); !errors.Is(err, cluster.ErrNotLeader) {
+	if _, _, err := voter.Node().ServeReadIndex(deadline(t), "", cluster.Reader{NodeID: voter.Node().ID()}); !errors.Is(err, cluster.ErrNotLeader) {
 		t.Errorf("read index of a follower: %v", err)
 	}
 }
 
 // formerLeader asks a leader that has been replaced and does not know it yet.
 type formerLeader struct {
-	cluster.WitnessPeers
+	cluster.Peers
 	over *atomic.Bool
 }
 
-// ReadIndexFor returns an index of the former term after that term has ended.
-func (f formerLeader) ReadIndexFor(ctx context.Context, addr, clusterID string, by cluster.Reader) (cluster.ReadIndex, bool, error) {
-	ri, proven, err := f.WitnessPeers.ReadIndexFor(ctx, addr, clusterID, by)
+// ReadIndex returns an index of the former term after that term has ended.
+func (f formerLeader) ReadIndex(ctx context.Context, addr, clusterID string, by cluster.Reader) (cluster.ReadIndex, bool, error) {
+	ri, proven, err := f.Peers.ReadIndex(ctx, addr, clusterID, by)
 	if f.over.Load() {
 		ri.Term--
 	}
@@ -284,7 +284,7 @@ func TestVoterRefusesAFormerLeader(t *testing.T) {
 	t.Parallel()
 	var over atomic.Bool
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections, Deps: func(_ *clustertest.Member, d *cluster.Deps) {
-		d.Peers = formerLeader{d.Peers.(cluster.WitnessPeers), &over}
+		d.Peers = formerLeader{d.Peers, &over}
 		intercept := d.Intercept
 		d.Intercept = func(t raft.Transport) raft.Transport { return struct{ raft.Transport }{intercept(t)} } // so that all reads go by gRPC
 	}})
@@ -300,25 +300,25 @@ func TestVoterRefusesAFormerLeader(t *testing.T) {
 
 // gRPCReads counts the read indexes and terms that are asked for by gRPC.
 type gRPCReads struct {
-	cluster.WitnessPeers
+	cluster.Peers
 	asked *atomic.Int64
 }
 
-func (p gRPCReads) ReadIndexFor(ctx context.Context, addr, id string, by cluster.Reader) (cluster.ReadIndex, bool, error) {
+func (p gRPCReads) ReadIndex(ctx context.Context, addr, id string, by cluster.Reader) (cluster.ReadIndex, bool, error) {
 	p.asked.Add(1)
-	return p.WitnessPeers.ReadIndexFor(ctx, addr, id, by)
+	return p.Peers.ReadIndex(ctx, addr, id, by)
 }
 
 func (p gRPCReads) Term(ctx context.Context, addr, id string) (cluster.TermReport, error) {
 	p.asked.Add(1)
-	return p.WitnessPeers.Term(ctx, addr, id)
+	return p.Peers.Term(ctx, addr, id)
 }
 
 // TestReadsGoByRaftsPort: a read at any node needs no gRPC once the nodes have their connections, which costs several times as much processor time.
 func TestReadsGoByRaftsPort(t *testing.T) {
 	var asked atomic.Int64
 	c := clustertest.New(t, clustertest.Options{Deps: func(_ *clustertest.Member, d *cluster.Deps) {
-		d.Peers = gRPCReads{d.Peers.(cluster.WitnessPeers), &asked}
+		d.Peers = gRPCReads{d.Peers, &asked}
 	}})
 	for _, m := range c.Members() {
 		c.Until("a read asks nobody by gRPC", func() bool {

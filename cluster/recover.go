@@ -29,6 +29,8 @@ type Recovery struct {
 	GRPCAddress string   // host:port that other nodes will dial for gRPC
 	Lost        []string // names or ids of all other members, including other survivors, which must join again with empty data directories
 	Peers       Peers    // used to check that the lost members do not answer; nil: no check
+
+	keepsID bool // only for the conversion of a cluster's only member
 }
 
 // Recovered is the result of Recover.
@@ -53,6 +55,8 @@ type Recovered struct {
 //
 // The survivor gets a new id. A lost member may come back with its old log and the old membership. Such a member can neither reach nor
 // disturb the survivor: each Raft connection names the id of its target, and the member knows only the old id.
+//
+// Recover also converts data from below fsm.FloorLevel.
 //
 // If a recovery is interrupted, the next call finishes it with the plan that the first call saved. That call fails if a lost member answers
 // again.
@@ -184,7 +188,7 @@ func rewrite(p *storage.RecoveryPlan, st *storage.Storage, logger *slog.Logger) 
 		}
 	}()
 	refuse := func(err error) { panic(errHalted{err}) }
-	machine = &recoveredMachine{FSM: fsm.New(fsm.Config{Logger: logger, Halt: refuse, Diverged: refuse})}
+	machine = &recoveredMachine{FSM: fsm.New(fsm.Config{Logger: logger, Halt: refuse, Diverged: refuse, Convert: true})}
 	return machine, st.Rewrite(p, machine)
 }
 
@@ -216,6 +220,9 @@ func newPlan(r Recovery, i Inspection) (*storage.RecoveryPlan, error) {
 		return nil, err
 	}
 	p := &storage.RecoveryPlan{OldID: i.NodeID, NewID: uuid.NewString(), Address: string(contract.PlaceOfRequest(self).Address())}
+	if r.keepsID {
+		p.NewID = p.OldID
+	}
 	for _, m := range i.Members {
 		if m.ID != i.NodeID {
 			p.Lost = append(p.Lost, storage.LostMember{ID: m.ID, Name: m.Name, GRPCAddress: m.GRPCAddress})

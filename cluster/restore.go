@@ -99,7 +99,7 @@ func checkEmpty(dir string) error {
 
 // readState reads the whole snapshot from which a cluster is to be restored.
 func readState(ctx context.Context, from io.Reader, clusterID string, logger *slog.Logger) (*recoveredMachine, error) {
-	machine := &recoveredMachine{FSM: fsm.New(fsm.Config{Logger: logger}), clusterID: clusterID}
+	machine := &recoveredMachine{FSM: fsm.New(fsm.Config{Logger: logger, Convert: true}), clusterID: clusterID}
 	if err := machine.Restore(io.NopCloser(untilDone{ctx, from})); err != nil {
 		return nil, err
 	}

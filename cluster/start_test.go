@@ -69,7 +69,7 @@ func show(t *testing.T, dir string, restore, apply chan struct{}) *shown {
 	c.SnapshotThreshold, c.SnapshotInterval, c.ProofInterval = 1, 10*time.Millisecond, 20*time.Millisecond
 	node, err := cluster.Open(c, machine, cluster.Deps{Logger: quiet, Clock: clock, Listener: listen(t)})
 	errtest.Must(t, err)
-	web, calls := health.New(node.Reasons, node.ReadinessChanged, prometheus.NewRegistry(), quiet), rpc.NewServer(quiet, nil)
+	web, calls := health.New(node.Reasons, node.ReadinessChanged, prometheus.NewRegistry(), quiet), rpc.NewServer(quiet, nil, nil, nil)
 	s := &shown{t: t, node: node, machine: machine}
 	httpListener, grpcListener := listen(t), listen(t)
 	s.http, s.grpc = httpListener.Addr().String(), grpcListener.Addr().String()

@@ -33,10 +33,6 @@ func (n *Node) IsLeader() bool { return n.leader.Accepting() == nil }
 // propose ticks that end leases.
 func (n *Node) AwaitsNews() bool { return n.leader.Awaits() }
 
-// AwaitsAgents reports whether this node, as the leader, is still waiting for agents to connect and report lease renewals after an outage. It
-// returns false once the timeout for connecting has expired.
-func (n *Node) AwaitsAgents() bool { return n.leader.AwaitsAgents() }
-
 // LeaderTime returns the cluster time that a log entry would get now. Unlike Now, it does not lag behind after an outage. It is 0 unless this
 // node leads, and knows the time.
 func (n *Node) LeaderTime() binding.Time { return n.leader.Time() }
@@ -59,8 +55,7 @@ func (n *Node) EnforceDocument(kind fsm.DocumentKind, enforce func(fsm.Document)
 // result as the next version. This node must be the leader. If the callback returns nil data, the document stays unchanged. ChangeDocument
 // returns the document once every ready member has activated it.
 //
-// Errors: the callback's error; ErrTooOld, which names the members to upgrade; ErrNotLeader, ErrBusy, ErrUnknown, binding.ErrInvalid, or the
-// error of ctx.
+// Errors: the callback's error; ErrNotLeader, ErrBusy, ErrUnknown, binding.ErrInvalid, or the error of ctx.
 func (n *Node) ChangeDocument(ctx context.Context, kind fsm.DocumentKind, author string, change func(fsm.Document) ([]byte, error)) (fsm.Document, error) {
 	return n.leader.ChangeDocument(ctx, kind, author, change)
 }

@@ -88,7 +88,7 @@ func (a *Agent) log() *slog.Logger { return a.config.Logger.With("source", a.con
 func (a *Agent) Totals() Totals { return a.totals.read(a.now()) }
 
 // Run sends the source's changes to the cluster. It returns nil when the source has finished and the cluster has acknowledged everything.
-// Otherwise it returns the source's error, context.Cause(ctx), or an error that wraps ErrGaveUp, ErrRefused or ErrNeedsUpgrade. Call Run only
+// Otherwise it returns the source's error, context.Cause(ctx), or an error that wraps ErrGaveUp or ErrRefused. Call Run only
 // once. When ctx ends, the pending changes are still sent, for at most Config.Linger.
 func (a *Agent) Run(ctx context.Context) error {
 	a.totals.start(a.now())
@@ -149,12 +149,6 @@ func (a *Agent) deliver(ctx context.Context, w *window, epoch uint64) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if errors.Is(err, ErrNeedsUpgrade) || refusedFor(err, ingestv1.RefusalNeedsUpgrade) {
-			if err := a.awaitUpgrade(ctx, epoch); err != nil {
-				return err
-			}
-			continue
-		}
 		if s.acked || (s.welcomed && w.idle()) {
 			a.failedSessions = 0
 		}
@@ -162,16 +156,6 @@ func (a *Agent) deliver(ctx context.Context, w *window, epoch uint64) error {
 			return err
 		}
 	}
-}
-
-// awaitUpgrade handles a cluster that does not support IPv4. A command that runs once gets ErrNeedsUpgrade. A long-running agent selects the next node,
-// and keeps the changes in the window. A nil result means that the next session can start.
-func (a *Agent) awaitUpgrade(ctx context.Context, epoch uint64) error {
-	if ingestv1.OfCommand(epoch) {
-		return ErrNeedsUpgrade
-	}
-	a.outage.logNeedsUpgrade(a.log(), a.now())
-	return a.nextNode(ctx, ErrNeedsUpgrade)
 }
 
 // handleSessionError handles the error that ended a session. It returns nil if the next session is to start.

@@ -12,17 +12,12 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-var (
-	// ErrOtherFamily is wrapped when a source sends leases or links of the wrong address family. Either the source has sent the other family
-	// before, or the cluster stores the other family under the source's name. The current resync is then not completed, so that no lease is
-	// removed.
-	ErrOtherFamily = errors.New("a source is either IPv6 or IPv4")
-	// ErrNeedsUpgrade is wrapped when a command that runs once (see ingestv1.CommandEpoch) tries to send IPv4 leases to a cluster that does not
-	// support IPv4. A long-running agent waits for the upgrade instead.
-	ErrNeedsUpgrade = errors.New(ingestv1.NeedsUpgrade)
-)
+// ErrOtherFamily is wrapped when a source sends leases or links of the wrong address family. Either the source has sent the other family
+// before, or the cluster stores the other family under the source's name. The current resync is then not completed, so that no lease is
+// removed.
+var ErrOtherFamily = errors.New("a source is either IPv6 or IPv4")
 
-// errNewHandshake ends a session when the source turns out to be IPv4 after the handshake. The next session asks whether the cluster supports IPv4.
+// errNewHandshake ends a session when the source turns out to be IPv4 after the handshake. The next session tells the node.
 var errNewHandshake = errors.New("the source is IPv4")
 
 // sourceFamily is the address family of an agent's source. The first resync or change that has a family sets it permanently.

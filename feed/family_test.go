@@ -43,34 +43,18 @@ func late4(ctx context.Context, sink Sink) error {
 	return errors.Join(sink.Change(ctx, lease4Of(1)), sink.Change(ctx, lease4Of(2)), sink.EndResync(ctx))
 }
 
-func TestIPv4WaitsForTheUpgrade(t *testing.T) {
-	var upgraded atomic.Bool
-	var asked atomic.Int32
+func TestNodeLearnsThatASourceIsIPv4(t *testing.T) {
+	var told atomic.Bool
 	c := &cluster{}
-	config := testConfig(serve(t, &node{cluster: c, ipv4: upgraded.Load, hello: func(h *ingestv1.Hello) error {
-		if h.GetFamily() == ingestv1.Family_FAMILY_IPV4 {
-			asked.Add(1)
-		}
+	config := testConfig(serve(t, &node{cluster: c, hello: func(h *ingestv1.Hello) error {
+		told.Store(h.GetFamily() == ingestv1.Family_FAMILY_IPV4)
 		return nil
 	}}))
-	config.Epoch = func() uint64 { return ingestv1.CommandEpoch(1 << 20) }
-	if err := newAgent(t, config, runs(late4)).Run(t.Context()); !errors.Is(err, ErrNeedsUpgrade) {
-		t.Fatalf("a command: %v", err)
-	}
-	mustEqual(t, "log", []string{"begin links=false"}, c.logged())
-
-	config.Epoch = func() uint64 { return ingestv1.AgentEpoch(2 << 20) }
-	a, done := newAgent(t, config, runs(late4)), make(chan error, 1)
-	go func() { done <- a.Run(t.Context()) }()
-	waittest.Until(t, "the agent says why it waits", func() bool {
-		return asked.Load() > 3 && strings.Contains(strings.Join(a.Reasons(), ""), ingestv1.NeedsUpgrade)
-	})
-	mustEqual(t, "log", []string{"begin links=false"}, c.logged())
-	upgraded.Store(true)
-	if err := <-done; err != nil || a.Totals().Leases != 2 || a.Totals().Refused > 0 {
-		t.Fatal(err, a.Totals())
-	}
+	errtest.Must(t, newAgent(t, config, runs(late4)).Run(t.Context()))
 	mustEqual(t, "log", []string{"begin links=false", "lease of 192.0.2.1", "lease of 192.0.2.2", "end"}, c.logged())
+	if !told.Load() {
+		t.Error("the last Hello names no family")
+	}
 }
 
 func TestOtherFamilyEndsNoStatement(t *testing.T) {
@@ -95,7 +79,7 @@ func TestOtherFamilyEndsNoStatement(t *testing.T) {
 		ack    func(context.Context, uint64) error
 	}{"a change": {careless, nil}, "a statement": {turned, nil}, "the cluster": {&list{n: 30}, refuses}} {
 		c := &cluster{}
-		err := newAgent(t, testConfig(serve(t, &node{cluster: c, ack: tc.ack, ipv4: func() bool { return true }})), tc.source).Run(t.Context())
+		err := newAgent(t, testConfig(serve(t, &node{cluster: c, ack: tc.ack})), tc.source).Run(t.Context())
 		if !errors.Is(err, ErrOtherFamily) || slices.Contains(c.logged(), "end") {
 			t.Errorf("%s: %v; the cluster has %q", name, err, c.logged())
 		}
@@ -105,7 +89,7 @@ func TestOtherFamilyEndsNoStatement(t *testing.T) {
 // A source that has failed may have missed grants until it has stated everything again. ReportEvery does not hold back these reports.
 func TestIPv4IsAwayUntilItHasCaughtUp(t *testing.T) {
 	var away, there atomic.Int32
-	config := testConfig(serve(t, &node{cluster: &cluster{}, ipv4: func() bool { return true }, reports: func(r *ingestv1.Report) {
+	config := testConfig(serve(t, &node{cluster: &cluster{}, reports: func(r *ingestv1.Report) {
 		switch {
 		case r.GetAway() && r.GetTrouble() == "":
 			away.Add(1)

@@ -47,8 +47,7 @@ type node struct {
 	bad     func(c *ingestv1.Change) bool                    // changes that are refused
 	told    bool                                             // whether a refusal says which change
 	ack     func(ctx context.Context, sequence uint64) error // called before an acknowledgement; nil: none
-	reports func(*ingestv1.Report)                           // takes reports; nil: an older node, which does not know them
-	ipv4    func() bool                                      // whether it takes IPv4; nil: an older node
+	reports func(*ingestv1.Report)                           // takes reports; may be nil
 	seen    int
 }
 
@@ -91,8 +90,6 @@ func (n *node) Feed(stream ingestv1.Ingest_FeedServer) error {
 		window = 1 << 20
 	}
 	w := welcome(applied, window)
-	w.GetWelcome().TakesReports = n.reports != nil
-	w.GetWelcome().TakesIpv4 = n.ipv4 != nil && n.ipv4()
 	if err := stream.Send(w); err != nil {
 		return err
 	}
@@ -104,8 +101,10 @@ func (n *node) Feed(stream ingestv1.Ingest_FeedServer) error {
 		if err != nil {
 			return err
 		}
-		if r := request.GetReport(); r != nil && n.reports != nil {
-			n.reports(r)
+		if r := request.GetReport(); r != nil {
+			if n.reports != nil {
+				n.reports(r)
+			}
 			continue
 		}
 		if err := n.take(stream, hello.GetEpoch(), request.GetBatch()); err != nil {

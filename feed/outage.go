@@ -68,19 +68,6 @@ func (o *outageLog) logFailure(log *slog.Logger, all bool, w *window, err error,
 	log.Log(context.Background(), level, text, "error", trimGRPCPrefix(err.Error()), "for", now.Sub(o.since).Round(time.Millisecond), "waiting", changes, "octets", octets, "room", w.limit)
 }
 
-// logNeedsUpgrade logs that the cluster does not support IPv4.
-func (o *outageLog) logNeedsUpgrade(log *slog.Logger, now time.Time) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.since.IsZero() {
-		o.since = now
-	}
-	if now.Sub(o.lastLogged) >= outageLogInterval {
-		o.lastLogged = now
-		log.Warn("keeping the leases until the cluster has been upgraded; the agent then goes on by itself", "error", ErrNeedsUpgrade)
-	}
-}
-
 // end records that the outage is over. If the outage was logged, its end is logged too. end is called when a node acknowledges a batch, or accepts the
 // session while no batch is pending.
 func (o *outageLog) end(log *slog.Logger, node string, w *window, now time.Time) {

@@ -44,12 +44,11 @@ type session struct {
 
 	welcomed bool // whether the node has accepted the session
 	ipv4     bool // whether the session was opened for an IPv4 source
-	reports  bool // whether the node accepts reports
 	acked    bool // whether the node has acknowledged anything, in its welcome or later
 }
 
 // run sends batches to the node at the address. It returns nil when everything is acknowledged. Otherwise the error is a gRPC status, or wraps
-// errEpochLost, errTimeJumped, errProtocol, errSilent, errNewHandshake or ErrNeedsUpgrade.
+// errEpochLost, errTimeJumped, errProtocol, errSilent or errNewHandshake.
 func (s *session) run(ctx context.Context, address string) error {
 	conn, err := grpc.NewClient(address, append(dialOptions(), s.config.DialOptions...)...)
 	if err != nil {
@@ -135,9 +134,7 @@ func (s *session) handshake() error {
 	if welcome == nil {
 		return fmt.Errorf("first answer is %T, not a welcome: %w", answer.GetResponse(), errProtocol)
 	}
-	if s.ipv4 = family == ingestv1.Family_FAMILY_IPV4; s.ipv4 && !welcome.GetTakesIpv4() {
-		return ErrNeedsUpgrade
-	}
+	s.ipv4 = family == ingestv1.Family_FAMILY_IPV4
 	if welcome.GetAppliedSequence() == 0 { // else a later recovery may yet lose that resync
 		s.window.forgetHistoryBefore(welcome.GetResyncMemory())
 	}
@@ -146,7 +143,7 @@ func (s *session) handshake() error {
 		return err
 	}
 	s.window.allowHolding(welcome.GetMayHold())
-	s.welcomed, s.reports = true, welcome.GetTakesReports()
+	s.welcomed = true
 	s.agent.status.connected(s.node)
 	s.agent.totals.add(func(t *Totals) { t.Sessions++ })
 	s.acked = done != tally{}
@@ -240,9 +237,6 @@ func (s *session) report() error {
 	select {
 	case <-s.agent.status.due:
 	default:
-		return nil
-	}
-	if !s.reports {
 		return nil
 	}
 	return s.stream.SendMsg(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Report{Report: s.agent.report()}})

@@ -18,7 +18,6 @@ type Result struct {
 	Expected     uint64 // if not 0, the batch came out of order, and Expected is the sequence number that the feeder must send next
 	UnknownEpoch bool   // the batch continues an epoch that the cluster does not know; the feeder must begin a new epoch with a resync
 	Superseded   bool   // the entry is the end of a resync, but that resync never began or a newer one replaced it; nothing is swept
-	Void         bool   // set with Superseded if the format level rose to StatementLevel during the resync; the feeder must repeat the resync
 	More         bool   // the entry is a tick that reached its work limit, so another tick is needed
 	Err          error  // why the entry was refused; wraps ErrTooManySources, ErrTooManyAgents, ErrSettled or ErrOutdated
 }
@@ -52,7 +51,7 @@ func (f *FSM) applyLog(l *raft.Log) Result {
 	if l.Index <= f.applied { // the restored snapshot already contains this entry: see Restore
 		return Result{Index: l.Index, Clock: f.Clock()}
 	}
-	if l.Term != f.term && f.switches().IPv4 { // agents may have leases from the time without a leader
+	if l.Term != f.term { // agents may have leases from the time without a leader
 		f.store.Load().Vouch(l.Index, f.Clock(), nil)
 	}
 	f.term, f.applied = l.Term, l.Index
@@ -61,6 +60,9 @@ func (f *FSM) applyLog(l *raft.Log) Result {
 		return Result{Index: l.Index, Clock: f.Clock()}
 	}
 	e, err := open(l.Data, f.unpacked)
+	if err == nil && f.isInPrologue() {
+		_, err = ReadPrologue(l.Data)
+	}
 	if err != nil {
 		f.halt(l, e.kind, err)
 	}
@@ -70,6 +72,7 @@ func (f *FSM) applyLog(l *raft.Log) Result {
 	}
 	f.clock.Store(int64(r.Clock))
 	f.changed.Add(r.Counts.Changed + r.Counts.Swept + r.Counts.Expired)
+	f.converted = f.converted || (f.Level() < FloorLevel && r.Counts != store.Counts{})
 	f.follow(l, e.kind)
 	return r
 }
@@ -89,8 +92,10 @@ func (f *FSM) applyEntry(e opened, r *Result) error {
 	switch e.kind {
 	case TypeChanges:
 		return f.applyChanges(e, r)
-	case TypeResyncBegin, TypeResyncEnd:
-		return f.applyResync(e, r)
+	case TypeResyncBegin:
+		return f.applyResyncBegin(e, r)
+	case TypeResyncEnd:
+		return f.applyResyncEnd(e, r)
 	case TypeTick:
 		return f.applyTick(e, r)
 	case TypeSettings:
@@ -99,26 +104,19 @@ func (f *FSM) applyEntry(e opened, r *Result) error {
 		return f.applyLevel(e, r)
 	case TypeCheckpoint:
 		return f.applyCheckpoint(e, r)
-	}
-	if e.kind == TypeForget && f.switches().ResyncsPerSession {
+	case TypeForget:
 		return f.applyForget(e, r)
-	}
-	if e.kind == TypeDocument && f.switches().Documents {
+	case TypeDocument:
 		return f.applyDocument(e, r)
-	}
-	if e.kind == TypeVouch && f.switches().IPv4 {
+	case TypeVouch:
 		return f.applyVouch(e, r)
-	}
-	if e.kind == TypeComplete && f.switches().Proofs {
+	case TypeComplete:
 		return f.applyComplete(e, r)
-	}
-	if e.kind == TypeGrace && f.switches().Proofs {
+	case TypeGrace:
 		return f.applyGrace(e, r)
-	}
-	if e.kind == TypeEvents && f.switches().EventsOnDemand {
+	case TypeEvents:
 		return f.applyEvents(e, r)
-	}
-	if e.kind == TypeAwait && f.switches().AwaitsSources {
+	case TypeAwait:
 		return f.applyAwait(e, r)
 	}
 	if !e.ignorable {
@@ -158,52 +156,36 @@ func (f *FSM) admit(session wireSession, r *Result) *source {
 	return v.source
 }
 
-func (f *FSM) applyResync(e opened, r *Result) error {
+func (f *FSM) applyResyncBegin(e opened, r *Result) error {
 	c := newCursor(e.payload)
 	session := c.session()
-	st, end := store.Statement{}, store.StatementEnd{}
-	perSession := f.switches().ResyncsPerSession
-	switch {
-	case e.kind == TypeResyncBegin:
-		st = c.statement(session.epoch, f.switches())
-	case perSession && len(c.rest) > 0:
-		end.Now = c.uint32("clock of the server")
-		if len(c.rest) >= 8 && f.switches().Proofs {
-			end.Lost, end.LongestLease = c.uint32("loss") != 0, c.uint32("longest lease time")
-		}
-		if end.Dated = len(c.rest) > 0 && f.switches().IPv4; end.Dated {
-			end.DataAge = c.uint32("age of the data")
-		}
+	st := c.statement(session.epoch)
+	if err := c.err(); err != nil {
+		return err
 	}
+	st.All = st.All || f.Level() < sessionLevel
+	s := f.store.Load()
+	if r.Err = f.CheckRoom(string(session.source), st); r.Err != nil {
+		s.Advance(r.Index, r.Clock)
+	} else if src := f.admit(session, r); src == nil {
+		s.Advance(r.Index, r.Clock)
+	} else {
+		s.BeginStatement(r.Index, r.Clock, src.name, st)
+	}
+	return nil
+}
+
+func (f *FSM) applyResyncEnd(e opened, r *Result) error {
+	c := newCursor(e.payload)
+	session, end := c.session(), c.statementEnd()
 	if err := c.err(); err != nil {
 		return err
 	}
 	s := f.store.Load()
-	if e.kind == TypeResyncBegin {
-		if r.Err = f.CheckRoom(string(session.source), st); r.Err != nil {
-			s.Advance(r.Index, r.Clock)
-			return nil
-		}
-	}
-	src := f.admit(session, r)
-	switch {
-	case src == nil:
+	if src := f.admit(session, r); src == nil {
 		s.Advance(r.Index, r.Clock)
-	case e.kind == TypeResyncBegin && perSession:
-		s.BeginStatement(r.Index, r.Clock, src.name, st)
-	case e.kind == TypeResyncBegin:
-		src.resync = session.epoch
-		s.BeginResync(r.Index, r.Clock, src.name, st.Links)
-	case perSession:
-		r.Superseded = !s.EndStatementWith(r.Index, r.Clock, src.name, session.epoch, end)
-		r.Void = r.Superseded && src.resync == session.epoch // only a resync that began below StatementLevel sets src.resync
-		f.maintained.Store(0)
-	case src.resync != session.epoch:
-		r.Superseded = true
-		s.Advance(r.Index, r.Clock)
-	default:
-		src.resync = 0
-		s.EndResync(r.Index, r.Clock, src.name)
+	} else {
+		r.Superseded = !s.EndStatement(r.Index, r.Clock, src.name, session.epoch, end)
 		f.maintained.Store(0)
 	}
 	return nil
@@ -225,7 +207,7 @@ func (f *FSM) applyTick(e opened, r *Result) error {
 // tick ends, sweeps and prunes at most limit entries of the store.
 func (f *FSM) tick(limit int, r *Result) {
 	s := f.store.Load()
-	if limit == 0 {
+	if limit == 0 || f.isInPrologue() {
 		s.Advance(r.Index, r.Clock)
 		return
 	}

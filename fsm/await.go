@@ -4,14 +4,10 @@ import (
 	"encoding/binary"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
 )
 
-// AwaitLevel is the first format level at which the log can say that sources are awaited after an outage.
-const AwaitLevel = level.Outages
-
 // AppendAwait appends a log entry that replaces the list of awaited sources: see store.Store.Await. since is the cluster time at which the
-// outage ended, and sources are their numbers. It needs AwaitLevel.
+// outage ended, and sources are their numbers.
 func AppendAwait(dst []byte, since binding.Time, sources []uint16) []byte {
 	dst = binary.AppendUvarint(appendEntryHeader(dst, TypeAwait), uint64(since))
 	dst = binary.AppendUvarint(dst, uint64(len(sources)))

@@ -14,7 +14,6 @@ import (
 func TestAwaitedSourceKeepsItsLeases(t *testing.T) {
 	for _, grace := range []time.Duration{0, time.Hour, 1000 * time.Hour} {
 		f, b := newFSM(t), newLog(t)
-		apply(t, f, b.add(AppendLevel(nil, AwaitLevel), nil))
 		apply(t, f, b.add(AppendGrace(nil, grace)))
 		apply(t, f, b.changes(Session{"awaited", 1, 1}, upsert(1)))
 		apply(t, f, b.changes(Session{"other", 1, 1}, upsert(2)))
@@ -46,14 +45,10 @@ func TestAwaitedSourceKeepsItsLeases(t *testing.T) {
 
 func TestAwaitEntry(t *testing.T) {
 	f, b := newFSM(t), newLog(t)
-	apply(t, f, b.add(AppendLevel(nil, PairLevel), nil))
 	e, err := open(b.add(AppendAwait(nil, 300, []uint16{1, 200}), nil).Data, nil)
 	errtest.Must(t, err)
 	if want := []byte{0xac, 2, 2, 1, 0xc8, 1}; e.kind != 14 || !bytes.Equal(e.payload, want) {
 		t.Errorf("type %d with %x, want 14 with %x", e.kind, e.payload, want)
-	}
-	if err := f.applyEntry(e, &Result{}); !errors.Is(err, ErrVersion) {
-		t.Errorf("at level 11: %v", err)
 	}
 	for n := range e.payload {
 		if err := f.applyAwait(opened{payload: e.payload[:n]}, &Result{}); !errors.Is(err, ErrCorrupt) {

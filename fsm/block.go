@@ -55,7 +55,7 @@ type header struct {
 // versionOf is the version and the format level in the header of a snapshot that is written at that level.
 func versionOf(level uint32) []byte {
 	b := binary.BigEndian.AppendUint16(nil, snapshotVersions[level])
-	if level == FirstLevel {
+	if level == firstLevel {
 		return append(b, 0, 0) // as those wrote it who knew no levels
 	}
 	return binary.BigEndian.AppendUint16(b, uint16(level))
@@ -63,7 +63,7 @@ func versionOf(level uint32) []byte {
 
 // levelOf returns the format level that a version octet in a snapshot stands for.
 func levelOf(b []byte) (uint32, error) {
-	level := max(uint32(binary.BigEndian.Uint16(b[2:])), FirstLevel)
+	level := max(uint32(binary.BigEndian.Uint16(b[2:])), firstLevel)
 	if level > MaxLevel {
 		return 0, fmt.Errorf("%w: written at level %d, this node reads levels up to %d: %s", ErrVersion, level, MaxLevel, runNewer)
 	}

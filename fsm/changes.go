@@ -20,7 +20,7 @@ type Change struct {
 //	 0 event      3 bits, kind 2 bits above, reason 3 bits above
 //	of an upsert or an end:
 //	 1 same       1: the DUID, 2: the link name, 4: the chain, 8: the options are those of the upsert or end before it, and left out;
-//	              16: the end has a client-id (from level.Restores on)
+//	              16: the end has a client-id
 //	   age        varint, zigzag, milliseconds
 //	   length     1, of the prefix, plus 192 for IPv4; then as many octets of its address as it has significant ones
 //	   iaid       4
@@ -39,8 +39,8 @@ type Change struct {
 //	   names      varint of how many, then texts
 //	   prefixes   varint of how many, then each as above
 //	   relays     varint of how many, then 16 octets each; IPv4 is mapped
-//	of a definition with more to say (event 5, from level.Sessions on), then:
-//	   flags      1: 1 if it is complete; 2 if it has details (from level.Proofs on)
+//	of a definition with more to say (event 5), then:
+//	   flags      1: 1 if it is complete; 2 if it has details
 //	   pools      varint of how many, then each as above
 //	of a definition with details, then:
 //	   title      text
@@ -64,10 +64,6 @@ const (
 	linkComplete = 1 << iota
 	linkDetails
 )
-
-// TakesPools reports whether the format level allows link definitions with Pools and Complete. Until it does, links must be proposed
-// without these fields.
-func (f *FSM) TakesPools() bool { return f.switches().LinkByEvidence }
 
 // AppendChanges appends a log entry with 1 to MaxChanges changes of one source. The error wraps binding.ErrInvalid and names the invalid
 // change. After an error, dst is returned unchanged.

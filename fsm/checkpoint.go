@@ -9,7 +9,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
 )
 
 // Checkpoint is the rolling hash over all log entries that a state machine has applied, up to and including Index.
@@ -55,8 +54,7 @@ func (c Checkpoint) Check(agreed Checkpoint) error {
 }
 
 // AppendCheckpoint appends a log entry that carries the newest checkpoint on which a majority of the voters agrees. Each node that applies
-// the entry compares this checkpoint with the node's own checkpoint. The node then saves its current hash as the next checkpoint. The entry
-// needs format level 2 or higher.
+// the entry compares this checkpoint with the node's own checkpoint. The node then saves its current hash as the next checkpoint.
 func AppendCheckpoint(dst []byte, agreed Checkpoint) []byte {
 	dst = binary.AppendUvarint(appendEntryHeader(dst, TypeCheckpoint), agreed.Index)
 	return binary.BigEndian.AppendUint64(dst, agreed.Hash)
@@ -133,24 +131,24 @@ func chained(before uint64, l *raft.Log) uint64 {
 }
 
 // The octets of the rolling hash in a snapshot, 8 each: the hash of the newest command, the index and the hash of the newest
-// checkpoint. From level 6 on, FSM.Ended follows. From level 11 on, one more octet with the value 1 says that the cluster keeps events.
+// checkpoint. From level 6 on, FSM.Ended follows. One more octet with the value 1 says that the cluster keeps events.
 func appendChain(dst []byte, chain uint64, mark Checkpoint) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, chain)
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, mark.Index), mark.Hash)
 }
 
 func (r *restored) parseChain(b []byte) error {
-	c, on := newCursor(b), level.At(r.header.level)
+	c := newCursor(b)
 	r.chain = c.uint64("rolling hash")
 	r.mark = Checkpoint{Index: c.uint64("index of the checkpoint"), Hash: c.uint64("hash of the checkpoint")}
 	if r.mark.Index == 0 {
 		c.fail("index of the checkpoint")
 	}
-	if on.RemembersLastTick {
+	if r.header.level >= sessionLevel {
 		r.ended = binding.Time(c.uint64("time of the newest end"))
 	}
-	r.keepsEvents = !on.EventsOnDemand || len(c.rest) > 0
-	if on.EventsOnDemand && r.keepsEvents && c.octet("whether events are kept") != 1 {
+	r.keepsEvents = len(c.rest) > 0
+	if r.keepsEvents && c.octet("whether events are kept") != 1 {
 		c.fail("whether events are kept")
 	}
 	return c.err()

@@ -73,7 +73,7 @@ func TestRollingHashDoesNotDependOnCuts(t *testing.T) {
 
 // hashOf is the rolling hash after a log of a state machine that does not mind what checkpoints say.
 func hashOf(logs []*raft.Log) uint64 {
-	f := New(Config{Diverged: func(error) {}})
+	f := newAtFloor(Config{Diverged: func(error) {}})
 	f.ApplyBatch(logs)
 	return f.chain
 }
@@ -204,7 +204,7 @@ func TestCheckpointIsCompared(t *testing.T) {
 func TestOtherEntryIsToldAtTheCheckpointAfterNext(t *testing.T) {
 	b, f := newLog(t), newFSM(t)
 	var told error
-	g := New(Config{Diverged: func(err error) { told = err }})
+	g := newAtFloor(Config{Diverged: func(err error) { told = err }})
 	both := func(l *raft.Log) { apply(t, f, l); apply(t, g, l) }
 	both(b.raise())
 	right := b.changes(Session{Source: "kea", Epoch: 1, Sequence: 1}, upsert(1))
@@ -254,7 +254,7 @@ func TestDivergenceOfAStateMachineWithoutACallback(t *testing.T) {
 
 func TestCheckpointAtLevel1IsADivergence(t *testing.T) {
 	var told error
-	f := New(Config{Diverged: func(err error) { told = err }})
+	f := newAtFloor(Config{Diverged: func(err error) { told = err }})
 	b := newLog(t)
 	b.tick(1)
 	apply(t, f, b.logs[0])
@@ -264,7 +264,7 @@ func TestCheckpointAtLevel1IsADivergence(t *testing.T) {
 }
 
 func TestCheckpointIsDueForNews(t *testing.T) {
-	b, f := newLog(t), newFSM(t)
+	b, f := newLog(t), New(Config{})
 	due := func(what string, want bool) {
 		t.Helper()
 		if _, got := f.Checkpoint(); got != want {
@@ -273,8 +273,7 @@ func TestCheckpointIsDueForNews(t *testing.T) {
 	}
 	checkpoint := func() { mark, _ := f.Checkpoint(); apply(t, f, b.add(AppendCheckpoint(nil, mark), nil)) }
 	apply(t, f, b.tick(1))
-	apply(t, f, b.changes(Session{Source: "kea", Epoch: 1, Sequence: 1}, upsert(1)))
-	due("level 1", false)
+	due("in the prologue", false)
 	apply(t, f, b.raise())
 	due("raised", false)
 	for range enoughNews - 1 {
@@ -287,7 +286,7 @@ func TestCheckpointIsDueForNews(t *testing.T) {
 	due("a checkpoint that none confirms", true)
 	checkpoint()
 	due("confirmed", false)
-	apply(t, f, b.changes(Session{Source: "kea", Epoch: 1, Sequence: 2}, upsert(2)))
+	apply(t, f, b.changes(Session{Source: "kea", Epoch: 1, Sequence: 1}, upsert(2)))
 	due("a batch", true)
 	checkpoint()
 	checkpoint()

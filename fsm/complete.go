@@ -12,20 +12,12 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// ProofLevel is the lowest format level at which agents prove that their sources are complete, and at which AppendComplete and AppendGrace may
-// be used.
-const ProofLevel = level.Proofs
-
-// PairLevel is the lowest format level at which a report concerns only the server that it comes from, and at which a server can be in
-// maintenance.
-const PairLevel = level.Pairs
-
 // The payload of a complete entry is the limit of a tick, as a varint, and then the records up to its end. A record is:
 //
 //	source    varint
 //	agent     its length as a varint, then the name
 //	complete  varint: cluster time
-//	flags     1 octet: the partner in the lowest two bits, 4 polls, 8 sole, 16 runs; from level 11 on: 32 adds 4 to the partner, 64 more;
+//	flags     1 octet: the partner in the lowest two bits, 4 polls, 8 sole, 16 runs; 32 adds 4 to the partner, 64 more;
 //	          from level 15 on: 128 state
 //	left out  how many as a varint, then the prefixes
 //	more      only with that flag: the database and the time of contact in 8 octets each, and the replaced agent like the agent
@@ -102,7 +94,7 @@ func (f *FSM) applyComplete(e opened, r *Result) error {
 
 func (c *cursor) record(on level.Switches) proof.Record {
 	source, agent, complete, flags := c.uvarint("source"), c.octets(MaxSource, "agent"), c.uvarint("time"), c.octet("flags")
-	isTooNew := flags >= recordState && !on.Watches || flags >= recordPartner4 && !on.ClaimsPerServer
+	isTooNew := flags >= recordState && !on.Watches
 	if source > math.MaxUint16 || complete > uint64(maxClock) || isTooNew {
 		c.fail("record")
 	}

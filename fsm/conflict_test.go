@@ -10,7 +10,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
@@ -284,29 +283,6 @@ func TestSweepBesideAnotherSource(t *testing.T) {
 				t.Errorf("%q in force, want %q", got, tc.want)
 			}
 		})
-	}
-}
-
-// TestSweptLeasesBeforeLevel4 keeps what a sweep meant at the levels before, to the octet: an end like any other.
-func TestSweptLeasesBeforeLevel4(t *testing.T) {
-	for number, want := range map[uint32]string{level.LastTransactions: "", level.Sweeps: fmt.Sprintf("b %x 50", upsert(1).Binding.DUID)} {
-		s := &story{newLog(t), map[string]uint64{}, 0}
-		s.add(AppendLevel(nil, number), nil)
-		s.clock += 100_000
-		s.say("b", 50, upsert(1))
-		s.say("a", 51, upsert(1))
-		s.sweep("a")
-		s.say("b", 50, upsert(1))
-		if got := inForce(t, everywhere(t, s.logs)); got != want {
-			t.Errorf("level %d: %q in force, want %q", number, got, want)
-		}
-		if number == level.LastTransactions { // raised later, the next statement has it again
-			s.add(AppendLevel(nil, level.Sweeps), nil)
-			s.say("b", 50, upsert(1))
-			if got := inForce(t, everywhere(t, s.logs)); got == "" {
-				t.Error("not in force after the level was raised")
-			}
-		}
 	}
 }
 

@@ -38,7 +38,7 @@ func TestRandomLogsHaveTheirDigests(t *testing.T) {
 				t.Fatalf("log %s is not the one of %s: the generator or the encoding of entries has changed", l.Name, want.file)
 			case got.State != want.State:
 				t.Fatalf("log %s: results, state hashes or snapshots differ from %s", l.Name, want.file)
-			case want.Readers != "" && got != want.Digests:
+			case got != want.Digests:
 				t.Fatalf("log %s: readers see %+v, but %s has %+v", l.Name, got, want.file, want.Digests)
 			}
 		}
@@ -72,7 +72,7 @@ type recording struct {
 	file string
 }
 
-// readDigests returns what the releases have recorded, by the name of the log.
+// readDigests returns what the last release has recorded, by the name of the log.
 func readDigests(t *testing.T) map[string][]recording {
 	files, err := filepath.Glob("testdata/digests/*.txt")
 	errtest.Must(t, err)

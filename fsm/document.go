@@ -7,11 +7,7 @@ import (
 	"fmt"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
 )
-
-// DocumentLevel is the lowest format level that allows log entries with a Document, such as the policy.
-const DocumentLevel = level.Documents
 
 // Limits on a document.
 const (

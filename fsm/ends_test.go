@@ -2,12 +2,12 @@ package fsm
 
 import (
 	"bytes"
+	"net/netip"
 	"testing"
 
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/internal/test/rapidtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
@@ -31,71 +31,36 @@ func endOf(t *testing.T, f *FSM, n int) (end binding.Entry) {
 	return end
 }
 
-// TestEndsThatNoSourceReports have the client's last transaction from level 3 on, and had the time of the end before. An end that a
+// TestEndsThatNoSourceReports have the client's last transaction. An end that a
 // source reports has the time that it says.
 func TestEndsThatNoSourceReports(t *testing.T) {
-	for _, raised := range []bool{false, true} {
-		b, f := newLog(t), newFSM(t)
-		if raised {
-			apply(t, f, b.add(AppendLevel(nil, level.LastTransactions), nil))
-		}
-		s := Session{Source: "kea", Epoch: 1}
-		next := func() Session { s.Sequence++; return s }
-		brief := upsert(1)
-		brief.Binding.Valid = 60
-		apply(t, f, b.changes(next(), brief, upsert(2), upsert(3), upsert(4)))
-		said := b.clock - 1000
-		taken, moved := upsert(2), upsert(4)
-		taken.Binding.DUID = []byte("another")
-		moved.Binding.Chain, moved.Binding.LinkName = nil, nil
-		b.clock += 70_000
-		apply(t, f, b.changes(next(), taken, release(3), moved))
-		apply(t, f, b.tick(10))
-		f = restore(t, snapshotOf(t, f))
-		ended := map[int]binding.State{1: binding.Expired, 2: binding.Reassigned, 3: binding.Released, 4: binding.Moved}
-		for n, state := range ended {
-			want := b.clock
-			switch {
-			case n == 3:
-				want = b.clock - 500
-			case raised:
-				want = said
-			}
-			if e := endOf(t, f, n); e.State != state || e.LastTransaction != want || e.Changed != b.clock {
-				t.Errorf("raised %v: end of %d is %v at %d, last transaction %d; want %v, %d", raised, n, e.State, e.Changed, e.LastTransaction, state, want)
-			}
-		}
-		// News from another source is weighed against when it ended, at either level: what was said before the end loses.
-		late, other := upsert(1), Session{Source: "other", Epoch: 99}
-		for _, late.AgeMS = range []int64{1000, 1, 0} {
-			other.Sequence++
-			if r := apply(t, f, b.changes(other, late)); r.Counts.Ignored != 1 {
-				t.Errorf("raised %v: news of %d ms before the end: %+v", raised, late.AgeMS, r.Counts)
-			}
-		}
-		other.Sequence++
-		b.clock += 2000
-		late.AgeMS = 1999
-		if r := apply(t, f, b.changes(other, late)); r.Counts.Changed != 1 {
-			t.Errorf("raised %v: news of a millisecond after the end: %+v", raised, r.Counts)
-		}
-	}
-}
-
-// TestEndsOfALevelBeforeStay compares two state machines of which one goes on to level 3 only behind the ends.
-func TestEndsOfALevelBeforeStay(t *testing.T) {
 	b, f := newLog(t), newFSM(t)
+	s := Session{Source: "kea", Epoch: 1}
+	next := func() Session { s.Sequence++; return s }
 	brief := upsert(1)
 	brief.Binding.Valid = 60
-	apply(t, f, b.changes(Session{Source: "kea", Epoch: 1, Sequence: 1}, brief))
-	b.clock += 100_000
+	apply(t, f, b.changes(next(), brief, upsert(2), upsert(3), upsert(4)))
+	said := b.clock - 1000
+	taken, moved := upsert(2), upsert(4)
+	taken.Binding.DUID = []byte("another")
+	moved.Binding.Chain, moved.Binding.LinkName = binding.AppendChain(nil, netip.Addr{}, []binding.Level{{Link: netip.MustParseAddr("2001:db8:b::1")}}), nil
+	b.clock += 70_000
+	apply(t, f, b.changes(next(), taken, release(3), moved))
 	apply(t, f, b.tick(10))
-	before := endOf(t, f, 1)
-	apply(t, f, b.add(AppendLevel(nil, level.LastTransactions), nil))
-	for _, m := range []*FSM{f, restore(t, snapshotOf(t, f))} {
-		if e := endOf(t, m, 1); e.LastTransaction != before.LastTransaction || e.LastTransaction != b.clock {
-			t.Errorf("end at %d, %d before the level was raised", e.LastTransaction, before.LastTransaction)
+	f = restore(t, snapshotOf(t, f))
+	ended := map[int]binding.State{1: binding.Expired, 2: binding.Reassigned, 3: binding.Released, 4: binding.Moved}
+	for n, state := range ended {
+		want := said
+		if n == 3 {
+			want = b.clock - 500
 		}
+		if e := endOf(t, f, n); e.State != state || e.LastTransaction != want || e.Changed != b.clock {
+			t.Errorf("end of %d is %v at %d, last transaction %d; want %v, %d", n, e.State, e.Changed, e.LastTransaction, state, want)
+		}
+	}
+	// An expiry is no transaction: a renewal that another source has seen before it still counts.
+	if r := apply(t, f, b.changes(Session{Source: "other", Epoch: 99, Sequence: 1}, upsert(1))); r.Counts.Changed != 1 {
+		t.Errorf("a renewal before the end: %+v", r.Counts)
 	}
 }
 
@@ -107,7 +72,7 @@ func TestRestoreEqualsReplayWhenLevelsAreRaised(t *testing.T) {
 		b := drawMoves(t)
 		logs := b.logs
 		at := rapid.IntRange(0, len(logs)).Draw(t, "raised behind")
-		level := b.add(AppendLevel(nil, rapid.Uint32Range(level.Hashes, MaxLevel).Draw(t, "level")), nil)
+		level := b.add(AppendLevel(nil, MaxLevel), nil)
 		logs = append(append(logs[:at:at], level), logs[at:]...)
 		for i, l := range logs {
 			l.Index = uint64(i + 1)

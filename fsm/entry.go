@@ -32,15 +32,15 @@ const (
 	TypeResyncEnd   Type = 3  // a source has sent all leases of its resync
 	TypeTick        Type = 4  // advances cluster time, and expires and sweeps bindings
 	TypeSettings    Type = 5  // settings of the cluster
-	TypeLevel       Type = 6  // raises the format level; since level 2
-	TypeCheckpoint  Type = 7  // carries the hash of the applied log on which a majority of the voters agrees; since level 2
-	TypeForget      Type = 8  // an operator ends bindings of a source; since level 6
-	TypeDocument    Type = 9  // an operator replaces a document; since level 8
-	TypeVouch       Type = 10 // the leader lists the IPv4 sources whose agents are up to date; since level 9
-	TypeComplete    Type = 11 // up to when agents have proved their sources complete; also a tick; since level 10
-	TypeGrace       Type = 12 // an operator sets the grace time of overdue leases; since level 10
-	TypeEvents      Type = 13 // the cluster has its first reader of events; since level 11
-	TypeAwait       Type = 14 // the sources that are awaited after an outage; since level 12
+	TypeLevel       Type = 6  // raises the format level
+	TypeCheckpoint  Type = 7  // carries the hash of the applied log on which a majority of the voters agrees
+	TypeForget      Type = 8  // an operator ends bindings of a source
+	TypeDocument    Type = 9  // an operator replaces a document
+	TypeVouch       Type = 10 // the leader lists the IPv4 sources whose agents are up to date
+	TypeComplete    Type = 11 // up to when agents have proved their sources complete; also a tick
+	TypeGrace       Type = 12 // an operator sets the grace time of overdue leases
+	TypeEvents      Type = 13 // the cluster has its first reader of events
+	TypeAwait       Type = 14 // the sources that are awaited after an outage
 )
 
 var typeNames = [...]string{"", "changes", "resync-begin", "resync-end", "tick", "settings", "level", "checkpoint", "forget", "document", "vouch", "complete", "grace", "events", "await"}
@@ -156,7 +156,7 @@ func open(entry, room []byte) (opened, error) {
 type EntryError struct {
 	Index uint64 // log index of the entry
 	Type  Type   // type of the entry; 0 if it could not be read
-	Err   error  // wraps ErrCorrupt, or ErrVersion if a newer version of the program could apply the entry
+	Err   error  // wraps ErrCorrupt, ErrOld, or ErrVersion if a newer version of the program could apply the entry
 }
 
 // Error names the log entry that cannot be applied, and says why.

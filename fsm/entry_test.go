@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
@@ -119,7 +120,7 @@ func TestHaltsAtAnEntryThatCannotBeRead(t *testing.T) {
 		"no changes":            {changed(good, set(33, 0)), ErrCorrupt, "number of changes"},
 		"source without name":   {changed(good, set(20, 0)), ErrCorrupt, ""},
 		"valid lifetime 0":      {changed(good, func(e []byte) []byte { i := bytes.Index(e, []byte{0, 0, 0x0e, 0x10}); e[i+2], e[i+3] = 0, 0; return e }), ErrCorrupt, "valid lifetime 0"},
-		"begin with links 2":    {reseal(append(begun(t, b), 2)), ErrCorrupt, "flags of a resync at offset"},
+		"begin with flag 128":   {reseal(append(begun(t), 128)), ErrCorrupt, "flags of a resync at offset"},
 		"settings without duid": {reseal(append(appendEntryHeader(nil, TypeSettings), make([]byte, 18)...)), ErrCorrupt, "not a UUID"},
 		"settings cut":          {changed(settled(t)[:25], set(0, 'L')), ErrCorrupt, "cluster id at offset 0"},
 		"catch-up of a century": {changed(append(settled(t)[:43], 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1), set(0, 'L')), ErrCorrupt, "catch-up"},
@@ -139,10 +140,12 @@ func TestHaltsAtAnEntryThatCannotBeRead(t *testing.T) {
 	}
 }
 
-func begun(t testing.TB, b *builder) []byte {
+// begun returns an entry that begins a resync, up to its flags.
+func begun(t testing.TB) []byte {
 	t.Helper()
-	e := bytes.Clone(b.begin(Session{Source: "kea", Epoch: 1, Sequence: 1}, true).Data)
-	return e[:len(e)-1]
+	e, err := appendSessionEntry(nil, TypeResyncBegin, Session{Source: "kea", Epoch: 1, Sequence: 1})
+	errtest.Must(t, err)
+	return e
 }
 
 func settled(t testing.TB) []byte {
@@ -156,7 +159,7 @@ func TestHaltsWithoutHalt(t *testing.T) {
 			t.Errorf("recovered %v, want an error that wraps ErrCorrupt", err)
 		}
 	}()
-	New(Config{}).Apply(&raft.Log{Index: 1, Type: raft.LogCommand, Data: []byte("x")})
+	newAtFloor(Config{}).Apply(&raft.Log{Index: 1, Type: raft.LogCommand, Data: []byte("x")})
 	t.Error("a corrupt entry was applied")
 }
 
@@ -198,9 +201,11 @@ func TestSealKeepsTheClockInBounds(t *testing.T) {
 func TestAppendAddsToWhatIsThere(t *testing.T) {
 	s := Session{Source: "kea", Epoch: 1, Sequence: 1}
 	for name, appendTo := range map[string]func([]byte) ([]byte, error){
-		"changes":  func(b []byte) ([]byte, error) { return AppendChanges(b, s, []Change{upsert(1)}) },
-		"begin":    func(b []byte) ([]byte, error) { return AppendResyncBegin(b, s, true) },
-		"end":      func(b []byte) ([]byte, error) { return AppendResyncEnd(b, s) },
+		"changes": func(b []byte) ([]byte, error) { return AppendChanges(b, s, []Change{upsert(1)}) },
+		"begin": func(b []byte) ([]byte, error) {
+			return AppendStatementBegin(b, s, store.Statement{All: true, Links: true})
+		},
+		"end":      func(b []byte) ([]byte, error) { return AppendStatementEnd(b, s, store.StatementEnd{}) },
 		"tick":     func(b []byte) ([]byte, error) { return AppendTick(b, 5), nil },
 		"settings": func(b []byte) ([]byte, error) { return AppendSettings(b, testSettings) },
 	} {
@@ -249,10 +254,10 @@ func TestAppendRefusesWhatIsInvalid(t *testing.T) {
 			t.Errorf("%s: %d octets were appended", name, len(got)-len("before"))
 		}
 	}
-	if _, err := AppendResyncBegin(nil, Session{}, false); !errors.Is(err, binding.ErrInvalid) {
+	if _, err := AppendStatementBegin(nil, Session{}, store.Statement{All: true, Links: false}); !errors.Is(err, binding.ErrInvalid) {
 		t.Errorf("resync of nobody: error %v", err)
 	}
-	if _, err := AppendResyncEnd(nil, Session{}); !errors.Is(err, binding.ErrInvalid) {
+	if _, err := AppendStatementEnd(nil, Session{}, store.StatementEnd{}); !errors.Is(err, binding.ErrInvalid) {
 		t.Errorf("end of a resync of nobody: error %v", err)
 	}
 }

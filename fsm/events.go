@@ -3,9 +3,9 @@ package fsm
 import "github.com/leasehold/leasehold/fsm/binding"
 
 // Events cost each node time and memory, so a cluster keeps them only from its first reader on. A log entry says so, and all nodes then have
-// the same events: a reader can go on at any of them. A cluster that was upgraded to level 11 keeps them anyway, because it may have readers.
+// the same events: a reader can go on at any of them.
 
-// AppendEvents appends a log entry that makes all nodes keep events from then on. It needs PairLevel.
+// AppendEvents appends a log entry that makes all nodes keep events from then on.
 func AppendEvents(dst []byte) []byte { return appendEntryHeader(dst, TypeEvents) }
 
 // KeepsEvents reports whether Config.Events gets what happens to leases. Once it does, it always will.

@@ -10,7 +10,6 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/internal/leaseevent"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/rapidtest"
@@ -35,12 +34,10 @@ func TestEventsLeadToTheState(t *testing.T) {
 	rapidtest.CheckUntil(t, func() bool { return len(seen) >= int(leaseevent.Doubt) }, func(t *rapid.T) {
 		b := drawMoves(t)
 		logs := slices.Clone(b.logs)
-		number := rapid.Uint32Range(level.Hashes, MaxLevel).Draw(t, "level")
-		if logs = slices.Insert(logs, 1, b.add(AppendLevel(nil, number), nil)); number >= level.Pairs {
-			logs = slices.Insert(logs, 2, b.add(AppendEvents(nil), nil))
-		}
+		number := rapid.Uint32Range(FloorLevel, MaxLevel).Draw(t, "level")
+		logs = slices.Insert(logs, 1, b.add(AppendLevel(nil, number), nil), b.add(AppendEvents(nil), nil))
 		one, late := leaseevent.New(1<<20), leaseevent.New(1<<20)
-		f, g, held := New(Config{Events: one}), New(Config{Events: late}), map[netip.Prefix]string{}
+		f, g, held := newAtFloor(Config{Events: one}), newAtFloor(Config{Events: late}), map[netip.Prefix]string{}
 		cut := rapid.IntRange(0, len(logs)-1).Draw(t, "snapshot behind")
 		var atCut leaseevent.Position
 		for i, l := range logs {
@@ -89,16 +86,15 @@ func TestEventsAreKeptFromTheFirstReaderOn(t *testing.T) {
 		before [][]byte
 		kept   bool
 	}{
-		"a new cluster":       {[][]byte{AppendLevel(nil, level.Pairs)}, false},
-		"with a reader":       {[][]byte{AppendLevel(nil, level.Pairs), AppendEvents(nil)}, true},
-		"an upgraded cluster": {[][]byte{AppendLevel(nil, level.Proofs), AppendLevel(nil, level.Pairs)}, true},
+		"a new cluster": {[][]byte{AppendLevel(nil, FloorLevel)}, false},
+		"with a reader": {[][]byte{AppendLevel(nil, FloorLevel), AppendEvents(nil)}, true},
 	} {
 		b := newLog(t)
 		for _, entry := range tc.before {
 			b.add(entry, nil)
 		}
 		log, restoredLog := leaseevent.New(0), leaseevent.New(0)
-		f, restored := New(Config{Events: log}), New(Config{Events: restoredLog})
+		f, restored := newAtFloor(Config{Events: log}), newAtFloor(Config{Events: restoredLog})
 		f.ApplyBatch(b.logs)
 		errtest.Must(t, restored.Restore(closer{snapshotReader(t, f)}))
 		first := b.changes(Session{Source: "kea", Epoch: 1, Sequence: 1}, upsert(1))

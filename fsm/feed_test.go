@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"net/netip"
 	"slices"
 	"sync"
 	"testing"
@@ -89,7 +90,7 @@ func TestFeedTellsOfWhatChanged(t *testing.T) {
 	s := Session{Source: "kea", Epoch: 1}
 	next := func() Session { s.Sequence++; return s }
 	elsewhere := upsert(1)
-	elsewhere.Binding.Chain, elsewhere.Binding.LinkName = nil, nil
+	elsewhere.Binding.Chain, elsewhere.Binding.LinkName = binding.AppendChain(nil, netip.Addr{}, []binding.Level{{Link: netip.MustParseAddr("2001:db8:b::1")}}), nil
 	renewed, another := upsert(2), upsert(2)
 	renewed.Binding.Stamp++
 	another.Binding.DUID, another.Binding.Stamp = []byte("another"), 99
@@ -111,7 +112,7 @@ func TestFeedTellsOfWhatChanged(t *testing.T) {
 			sweepAll(t, f, b)
 		}},
 		{"a renewal", []binding.State{binding.Active}, func() { apply(t, f, b.changes(next(), renewed)) }},
-		{"a move from its relay", []binding.State{binding.Active, binding.Moved}, func() { apply(t, f, b.changes(next(), elsewhere)) }},
+		{"a move from its relay", []binding.State{binding.Moved, binding.Active}, func() { apply(t, f, b.changes(next(), elsewhere)) }},
 		{"to another client", []binding.State{binding.Reassigned, binding.Active}, func() { apply(t, f, b.changes(next(), another)) }},
 		{"declined", []binding.State{binding.Declined}, func() { apply(t, f, b.changes(next(), declined)) }},
 		{"a resync without it", []binding.State{binding.Swept}, func() {
@@ -166,7 +167,7 @@ func TestFollowersWhileApplying(t *testing.T) {
 		b.clock += 4_000_000
 		b.tick(300)
 	}
-	f := New(Config{FeedSize: 400, Halt: func(err error) { t.Errorf("halted: %v", err) }})
+	f := newAtFloor(Config{FeedSize: 400, Halt: func(err error) { t.Errorf("halted: %v", err) }})
 	last := uint64(len(b.logs))
 	var readers sync.WaitGroup
 	followers := []*follower{}

@@ -14,13 +14,12 @@ import (
 // fixedLog shows an old rule that no random log tells from its successor. The releases have recorded it, so it never changes.
 type fixedLog struct {
 	name  string
-	level uint32 // at which it begins
 	ipv4  bool
 	write func(n *network, a, b, south *server) // a and b are of the source north
 }
 
 var fixedLogs = []fixedLog{
-	{"review-moves-more-than-its-limit", 5, false, func(n *network, a, _, _ *server) {
+	{"review-moves-more-than-its-limit", false, func(n *network, a, _, _ *server) {
 		for i := range 2 {
 			a.links = append(a.links, &binding.Link{Label: fmt.Sprint(i), Names: []string{fmt.Sprint(i)}, Prefixes: []netip.Prefix{a.subnet(i)}})
 		}
@@ -31,10 +30,9 @@ var fixedLogs = []fixedLog{
 		}
 		n.resync(a)
 		n.add(fsm.AppendTick(nil, 1024), nil)
-		n.raise(6)
 		n.add(fsm.AppendTick(nil, 1), nil)
 	}},
-	{"merged-claim-outlives-a-losing-report", 7, false, func(n *network, a, b, south *server) {
+	{"merged-claim-outlives-a-losing-report", false, func(n *network, a, b, south *server) {
 		loser := n.plainLease(south, 0, 1)
 		n.clock += 10_000
 		shared := n.plainLease(a, 0, 0)
@@ -46,13 +44,13 @@ var fixedLogs = []fixedLog{
 		}
 		n.send(south, n.upsert(south, loser))
 	}},
-	{"links-stay-during-a-partners-resync", 9, true, func(n *network, a, b, _ *server) {
+	{"links-stay-during-a-partners-resync", true, func(n *network, a, b, _ *server) {
 		n.send(a, fsm.Change{Change: binding.Change{Event: binding.DefineLink, Link: n.link(a, 0)}})
 		n.beginResync(a)
 		n.beginResync(b)
 		n.endResync(a)
 	}},
-	{"replaced-lease-outlives-an-older-end", 10, false, func(n *network, a, b, _ *server) {
+	{"replaced-lease-outlives-an-older-end", false, func(n *network, a, b, _ *server) {
 		n.beginResync(b)
 		l := n.plainLease(a, 0, 0)
 		n.send(a, n.upsert(a, l))
@@ -60,19 +58,19 @@ var fixedLogs = []fixedLog{
 		n.send(b, n.upsert(b, n.plainLease(b, 3, 0)))
 		n.send(a, fsm.Change{Change: binding.Change{Event: binding.End, Reason: binding.Released, Binding: l}, AgeMS: 20_000})
 	}},
-	{"full-contests-concern-the-whole-source", 10, true, func(n *network, a, b, _ *server) {
+	{"full-contests-concern-the-whole-source", true, func(n *network, a, b, _ *server) {
 		n.contest(4097, a, b)
 	}},
-	{"forget-missing-ends-contests", 10, true, func(n *network, a, b, _ *server) {
+	{"forget-missing-ends-contests", true, func(n *network, a, b, _ *server) {
 		n.contest(1, a, b)
 		n.add(fsm.AppendForget(nil, a.session.Source, store.Forget{Missing: true}))
 	}},
 }
 
 func (f fixedLog) log(t *testing.T) replay.Log {
-	n := newNetwork(t, f.level, 0)
+	n := newNetwork(t, fsm.FloorLevel, 0)
 	n.settings()
-	n.raise(f.level)
+	n.raise(fsm.FloorLevel)
 	for i, source := range []string{"north", "north", "south"} {
 		s := &server{ipv4: f.ipv4, memory: uint64(i + 1)}
 		s.session.Source, s.look.Agent = source, string(rune('a'+i))
@@ -106,7 +104,7 @@ func (n *network) contest(addresses int, servers ...*server) {
 }
 
 // The digests do not show this: their readers select no IPv4 leases.
-func TestOtherExpiryNeedsPairLevel(t *testing.T) {
+func TestOtherExpiryIsShown(t *testing.T) {
 	shorten := func(n *network, a, _, south *server) {
 		l := n.plainLease(a, 0, 0)
 		n.send(a, n.upsert(a, l))
@@ -114,14 +112,12 @@ func TestOtherExpiryNeedsPairLevel(t *testing.T) {
 		l.LastTransaction, l.Preferred, l.Valid = n.clock, 60, 60
 		n.send(south, n.upsert(south, l))
 	}
-	for level, want := range map[uint32]bool{fsm.ProofLevel: false, fsm.PairLevel: true} {
-		f := fsm.New(fsm.Config{})
-		f.ApplyBatch(fixedLog{level: level, ipv4: true, write: shorten}.log(t).Entries)
-		v := f.View()
-		var c binding.Client
-		if !v.Select(binding.Query{Family: binding.IPv4}).Next(&c) || (c.Entries[0].OtherExpiry != 0) != want {
-			t.Errorf("level %d: got %+v, want another expiry: %v", level, c.Entries, want)
-		}
-		v.Release()
+	f := fsm.New(fsm.Config{})
+	f.ApplyBatch(fixedLog{ipv4: true, write: shorten}.log(t).Entries)
+	v := f.View()
+	defer v.Release()
+	var c binding.Client
+	if !v.Select(binding.Query{Family: binding.IPv4}).Next(&c) || c.Entries[0].OtherExpiry == 0 {
+		t.Errorf("got %+v, want another expiry", c.Entries)
 	}
 }

@@ -247,7 +247,7 @@ func TestFollowersEndWithTheState(t *testing.T) {
 	rapidtest.CheckUntil(t, func() bool { return told > 0 && overflows > 0 && missing > 0 }, func(t *rapid.T) {
 		logs := drawMoves(t).logs
 		size := rapid.SampledFrom([]int{1, 4, 30, 100_000}).Draw(t, "feed")
-		f := New(Config{FeedSize: size, Halt: func(err error) { t.Fatalf("halted: %v", err) }})
+		f := newAtFloor(Config{FeedSize: size, Halt: func(err error) { t.Fatalf("halted: %v", err) }})
 		everything := newFollower(func(*binding.Entry) bool { return true })
 		relay := newFollower(func(e *binding.Entry) bool { return e.Chain.HasRelayID(secondRelay) })
 		steps := map[string]func(*rapid.T){

@@ -6,17 +6,8 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 )
-
-// StatementLevel is the lowest format level at which a resync carries the name of its agent, and at which AppendForget may be used.
-// "Statement" is the code's name for a resync.
-const StatementLevel = level.Sessions
-
-// PassLevel is the lowest format level at which a lease can be transferred when the operator removes (forgets) a source or agent. If a
-// second source or agent has also reported the lease, the lease does not end: the second one becomes its owner.
-const PassLevel = level.Bounds
 
 // The payload of a forget entry is the source's name and the agent's name, each after its length, and one octet of flags. The flag
 // forgetMissing limits the entry to missing leases, and the others end none. At most one is set.
@@ -26,8 +17,7 @@ const (
 	forgetMaintenance = 4
 )
 
-// AppendForget appends a log entry that ends bindings of a source at an operator's request: see store.Forget. The entry needs format level
-// StatementLevel or higher, ProofLevel with Keep, and PairLevel with Maintenance or with Keep for all agents.
+// AppendForget appends a log entry that ends bindings of a source at an operator's request: see store.Forget.
 // The error wraps binding.ErrInvalid.
 func AppendForget(dst []byte, source string, what store.Forget) ([]byte, error) {
 	if source == "" || len(source) > MaxSource || len(what.Agent) > MaxSource {
@@ -51,9 +41,8 @@ func (f *FSM) applyForget(e opened, r *Result) error {
 	c := newCursor(e.payload)
 	name := string(c.octets(MaxSource, "source name"))
 	what := store.Forget{Agent: string(c.octets(MaxSource, "agent"))}
-	flags, on := c.octet("flags"), f.switches()
-	what.Keep = flags == forgetKeep && (what.Agent != "" && on.Proofs || on.ClaimsPerServer)
-	what.Maintenance = flags == forgetMaintenance && on.ClaimsPerServer
+	flags := c.octet("flags")
+	what.Keep, what.Maintenance = flags == forgetKeep, flags == forgetMaintenance
 	if flags&^forgetMissing != 0 && !what.Keep && !what.Maintenance {
 		c.fail("flags")
 	}
@@ -69,8 +58,8 @@ func (f *FSM) applyForget(e opened, r *Result) error {
 	switch src := f.sources[name]; { // an agent that still runs gets UnknownEpoch, and starts a new session
 	case what == (store.Forget{}):
 		delete(f.sources, name)
-	case src == nil || !on.Proofs || what.Maintenance:
-	case what.Agent != "" && on.ClaimsPerServer: // without a resync, its looks would prove that its leases are gone
+	case src == nil || f.Level() < proofLevel || what.Maintenance:
+	case what.Agent != "" && f.Level() >= pairLevel: // without a resync, its looks would prove that its leases are gone
 		src.epochs = slices.DeleteFunc(src.epochs, func(e epoch) bool { return cmp.Or(v.AgentOfSession(name, e.epoch), what.Agent) == what.Agent })
 	case what.Agent != "" || what.Keep:
 		src.epochs = nil

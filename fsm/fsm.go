@@ -16,7 +16,7 @@ import (
 	"github.com/leasehold/leasehold/internal/leaseevent"
 )
 
-// Config holds the logger, the callbacks and the feed size of a state machine. No field affects the result of applying an entry.
+// Config holds the logger, the callbacks and the feed size of a state machine. Only Convert affects the result of applying an entry.
 type Config struct {
 	Logger *slog.Logger // nil disables logging
 	// Applied is called on Raft's goroutine after every batch of entries and after a restore, with the newest applied index and the cluster
@@ -33,6 +33,8 @@ type Config struct {
 	FeedSize int
 	// Events gets what happens to leases, for readers on this node, once FSM.KeepsEvents is true. It may be nil.
 	Events *leaseevent.Log
+	// Convert lets the state machine read data from below FloorLevel. Only one node of a cluster may do that, offline, and Succeed must follow.
+	Convert bool
 }
 
 // FSM is the state machine. Raft calls Apply, ApplyBatch, Snapshot and Restore from one goroutine. All other methods may be called from any
@@ -43,11 +45,13 @@ type FSM struct {
 	feed   *watch.Feed
 
 	// Only Raft's goroutine uses these fields.
-	term     uint64
-	applied  uint64           // index of the newest entry in the state
-	changes  []binding.Change // reused by every entry
-	unpacked []byte           // reused buffer for the payload of compressed changes
-	chain    uint64           // the rolling hash of the applied commands; 0 at format level 1
+	term      uint64
+	applied   uint64           // index of the newest entry in the state
+	changes   []binding.Change // reused by every entry
+	unpacked  []byte           // reused buffer for the payload of compressed changes
+	restored  uint64           // the newest change in the restored snapshot
+	converted bool             // whether leases have changed by an entry from below FloorLevel
+	chain     uint64           // the rolling hash of the applied commands
 
 	mu       sync.Mutex // guards the next four fields; Raft's goroutine may read them without it
 	settings Settings
@@ -57,6 +61,7 @@ type FSM struct {
 
 	documents  atomic.Pointer[documents]
 	level      atomic.Uint32
+	raisedAt   atomic.Uint64 // see RaisedAt
 	news       atomic.Uint64 // weight of the entries applied since the newest checkpoint
 	changed    atomic.Uint64 // see Changed
 	clock      atomic.Int64
@@ -75,7 +80,7 @@ func New(config Config) *FSM {
 		config.Logger = slog.New(slog.DiscardHandler)
 	}
 	f := &FSM{config: config, sources: sources{}, feed: watch.New(config.FeedSize), unpacked: make([]byte, MaxEntry)}
-	f.level.Store(FirstLevel)
+	f.level.Store(firstLevel)
 	f.setDocuments([DocumentKinds]Document{})
 	s := store.New()
 	s.SetHistory(DefaultCatchUp)
@@ -167,7 +172,6 @@ type SourceState struct {
 	Epochs     []EpochState // the epochs that the state machine remembers, sorted by last activity, oldest first
 
 	Family    binding.Family
-	Vouched   binding.Time // IPv4 only: the source counts as up to date until this time; see store.Source
 	LostUntil binding.Time // IPv4 only: the server may have lost leases that stay valid until this time; see store.Source
 }
 
@@ -195,7 +199,7 @@ func (f *FSM) Sources() []SourceState {
 	for name, src := range f.sources {
 		k := known[name]
 		s := SourceState{Name: name, Bindings: k.Bindings, Resyncing: k.Resyncing, Sweeping: k.Sweeping, LastBatch: src.last, LastResync: k.LastResync,
-			Family: k.Family, Vouched: k.Vouched, LostUntil: k.LostUntil}
+			Family: k.Family, LostUntil: k.LostUntil}
 		for _, e := range src.epochs {
 			s.Epochs = append(s.Epochs, EpochState{e.epoch, e.applied})
 		}

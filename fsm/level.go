@@ -9,22 +9,18 @@ import (
 	"github.com/leasehold/leasehold/fsm/internal/level"
 )
 
-// A format level is a version of all data that the nodes of a cluster exchange: the types of log entry, and the snapshot format. A log
-// begins at FirstLevel. A level entry raises the level once every member supports the next one. Nodes use the features of a level only when
-// it is active, so an older binary can stay in the cluster until then.
-//
-// Package internal/level says what each level changes. Code that proposes a newer type of entry must check FSM.Level first.
+// A format level is a version of all data that the nodes of a cluster exchange: the types of log entry, and the snapshot format. A level
+// entry raises the level once every member supports the next one. Nodes use the features of a level only when it is active, so the last
+// release can stay in the cluster until then. Package internal/level says what MaxLevel changes.
 const (
-	FirstLevel uint32 = level.First // the initial format level: allows log entries with changes, resyncs, ticks and settings
-	MaxLevel   uint32 = level.Max
+	FloorLevel = level.Floor // the lowest level at which a cluster works
+	MaxLevel   = level.Max
+
+	FloorRelease = "0.8.0" // the release that has brought FloorLevel
 )
 
-// snapshotVersions is the version of the snapshots that are written at each level.
-var snapshotVersions = [MaxLevel + 1]uint16{
-	level.First: 1, level.Hashes: 2, level.LastTransactions: 3, level.Sweeps: 3, level.Expiries: 3, level.Sessions: 4,
-	level.Bounds: 5, level.Documents: 6, level.IPv4: 7, level.Proofs: 8, level.Pairs: 9, level.Outages: 10, level.Versions: 10,
-	level.Restores: 10, level.Watches: 10,
-}
+// snapshotVersions is the version of the snapshots of each level.
+var snapshotVersions = [MaxLevel + 1]uint16{1: 1, 2, 3, 3, 3, 4, 5, 6, 7, 8, 9, 10, 10, 10, 10}
 
 // switches returns the rules of the active format level.
 func (f *FSM) switches() level.Switches { return SwitchesAt(f.Level()) }
@@ -32,7 +28,7 @@ func (f *FSM) switches() level.Switches { return SwitchesAt(f.Level()) }
 // Switches says by name what a format level allows. Ask it instead of comparing the number of a level.
 type Switches = level.Switches
 
-// SwitchesAt returns the switches of a format level. Level 0 has those of the first.
+// SwitchesAt returns the switches of a format level.
 func SwitchesAt(number uint32) Switches { return level.At(number) }
 
 // Level returns the active format level: the highest level that a log entry has set.
@@ -47,31 +43,42 @@ func AppendLevel(dst []byte, level uint32) []byte {
 	return binary.AppendUvarint(appendEntryHeader(dst, TypeLevel), uint64(level))
 }
 
-// applyLevel raises the format level. A level that is active already changes nothing: two leaders may have proposed it.
-func (f *FSM) applyLevel(e opened, r *Result) error {
-	c := newCursor(e.payload)
+// RaisedAt returns the index of the newest level entry that has replaced the rules of a working cluster; 0 if this process has applied none.
+// A snapshot should follow it, because the next release does not apply the entries before it.
+func (f *FSM) RaisedAt() uint64 { return f.raisedAt.Load() }
+
+func parseLevel(payload []byte) (uint32, error) {
+	c := newCursor(payload)
 	level := c.uvarint("level")
-	if level < uint64(FirstLevel) {
+	if level < uint64(firstLevel) {
 		c.fail("level")
 	}
 	if err := c.err(); err != nil {
-		return err
+		return 0, err
 	}
 	if level > uint64(MaxLevel) {
-		return fmt.Errorf("%w: the cluster changes to format level %d, this version reads levels up to %d: %s", ErrVersion, level, MaxLevel, runNewer)
+		return 0, fmt.Errorf("%w: the cluster changes to format level %d, this version reads levels up to %d: %s", ErrVersion, level, MaxLevel, runNewer)
 	}
-	before := f.switches()
-	f.level.Store(max(f.Level(), uint32(level)))
-	if f.switches().RemembersLastTick && !before.RemembersLastTick {
-		f.ended.Store(int64(f.sources.fed())) // the same value as on a node that restores a snapshot of a lower level
+	return uint32(level), nil
+}
+
+// applyLevel raises the format level. A level that is active already changes nothing: two leaders may have proposed it.
+func (f *FSM) applyLevel(e opened, r *Result) error {
+	level, err := parseLevel(e.payload)
+	if err != nil {
+		return err
 	}
-	f.store.Load().Advance(r.Index, r.Clock)
-	f.store.Load().SetLevel(f.Level())
-	if f.switches().Watches && !before.Watches {
-		f.store.Load().BeginWatches(r.Index, r.Clock)
+	s, before := f.store.Load(), f.Level()
+	f.level.Store(max(before, level))
+	s.Advance(r.Index, r.Clock)
+	s.SetLevel(f.Level())
+	if before < FloorLevel {
+		s.ReviewLinks()
+	} else if level > before {
+		f.raisedAt.Store(r.Index)
 	}
-	if !f.switches().EventsOnDemand {
-		f.keepEvents(r.Index, r.Clock)
+	if f.switches().Watches && !SwitchesAt(before).Watches {
+		s.BeginWatches(r.Index, r.Clock)
 	}
 	f.maintained.Store(0) // the new level may have given the store work to do
 	return nil
@@ -80,9 +87,9 @@ func (f *FSM) applyLevel(e opened, r *Result) error {
 // runNewer is the advice in errors about an entry or snapshot of an unknown format.
 const runNewer = "run the newer version on this node, too"
 
-// follow adds an applied command to the rolling hash, from format level 2 on.
+// follow adds an applied command to the rolling hash. The hash begins with the first level entry.
 func (f *FSM) follow(l *raft.Log, kind Type) {
-	if !f.switches().RollingHash {
+	if f.Level() < hashLevel {
 		return
 	}
 	f.chain = chained(f.chain, l)

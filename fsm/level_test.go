@@ -9,55 +9,28 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/leasehold/leasehold/fsm/internal/level"
 )
 
-// raise is an entry that makes level 2 active.
-func (b *builder) raise() *raft.Log { return b.add(AppendLevel(nil, level.Hashes), nil) }
-
-// TestNothingOfALevelIsWrittenBeforeIt holds what nodes of the level before must read to what they wrote themselves.
-func TestNothingOfALevelIsWrittenBeforeIt(t *testing.T) {
-	f := newFSM(t)
-	f.ApplyBatch(sample(t))
-	before := snapshotOf(t, f)
-	if f.Level() != 1 || before[9] != 1 || before[11] != 0 {
-		t.Errorf("level %d, snapshot of version %d, level octet %d", f.Level(), before[9], before[11])
-	}
-	if c, due := f.Checkpoint(); c != (Checkpoint{}) || due {
-		t.Errorf("checkpoint %v, due %v at level 1", c, due)
-	}
-	b := newLog(t)
-	b.logs = sample(t)
-	if r := apply(t, f, b.raise()); r.Err != nil || f.Level() != 2 {
-		t.Errorf("raised: %+v, level %d", r, f.Level())
-	}
-	after := snapshotOf(t, f)
-	if after[9] != 2 || after[11] != 2 {
-		t.Errorf("snapshot of version %d, level octet %d, want 2", after[9], after[11])
-	}
-	if g := restore(t, after); g.Level() != 2 {
-		t.Errorf("restored at level %d", g.Level())
-	}
-}
+// raise is an entry that ends the prologue.
+func (b *builder) raise() *raft.Log { return b.add(AppendLevel(nil, FloorLevel), nil) }
 
 func TestLevelIsRaisedOnce(t *testing.T) {
-	b, f := newLog(t), newFSM(t)
-	apply(t, f, b.add(AppendLevel(nil, 1), nil))
-	if c, _ := f.Checkpoint(); f.Level() != 1 || c.Index != 0 {
-		t.Errorf("level %d, checkpoint %v after an entry that raises nothing", f.Level(), c)
+	b, f := newLog(t), New(Config{})
+	apply(t, f, b.settings(testSettings))
+	apply(t, f, b.tick(100))
+	if _, err := f.Snapshot(); !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		t.Errorf("a snapshot in the prologue: %v", err)
 	}
 	apply(t, f, b.raise())
 	first, _ := f.Checkpoint()
-	apply(t, f, b.raise())
-	apply(t, f, b.add(AppendLevel(nil, 1), nil))
-	if c, _ := f.Checkpoint(); f.Level() != 2 || first.Index != 2 || c != first {
-		t.Errorf("level %d, checkpoint %v, want %v of the entry that raised the level", f.Level(), c, first)
+	if f.Level() != FloorLevel || first.Index != 3 || f.RaisedAt() != 0 {
+		t.Errorf("after the prologue: level %d, checkpoint %v, raised at %d", f.Level(), first, f.RaisedAt())
 	}
-	if v := f.View(); v.Index() != 4 || f.Applied() != 4 {
-		t.Errorf("view at %d, applied %d, want 4", v.Index(), f.Applied())
-	} else {
-		v.Release()
+	for _, level := range []uint32{MaxLevel, MaxLevel, FloorLevel} {
+		apply(t, f, b.add(AppendLevel(nil, level), nil))
+	}
+	if c, _ := f.Checkpoint(); f.Level() != MaxLevel || c != first || f.RaisedAt() != 4 {
+		t.Errorf("level %d, checkpoint %v, raised at %d; want %d, %v and 4", f.Level(), c, f.RaisedAt(), MaxLevel, first)
 	}
 }
 
@@ -87,7 +60,6 @@ func TestHaltsAtAnEntryOfALevelThatCannotBeRead(t *testing.T) {
 		"checkpoint cut":            {reseal(checkpoint(5, 1)[:entryHeader+6]), ErrCorrupt, "hash at offset 1"},
 		"checkpoint with one more":  {longer(checkpoint(5, 1)), ErrCorrupt, "1 octets too many"},
 		"a type of the next level":  {reseal(append(appendEntryHeader(nil, 15), 1)), ErrVersion, "(type 15): unknown format version: unknown type of entry: run the newer version"},
-		"a type of a later level":   {reseal(append(appendEntryHeader(nil, 8), 1)), ErrVersion, "(forget): unknown format version"},
 		"a version of the next one": {func() []byte { e := level(1); e[offVersion] = 2; return reseal(e) }(), ErrVersion, "this node reads version 1: run the newer version"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -103,7 +75,7 @@ func TestRollingHashInASnapshotIsChecked(t *testing.T) {
 	b, f := newLog(t), newFSM(t)
 	apply(t, f, b.raise())
 	head, blocks := blocksOf(snapshotOf(t, f))
-	if len(blocks) != 5 {
+	if len(blocks) != 6 {
 		t.Fatalf("%d blocks", len(blocks))
 	}
 	chain := blocks[3]
@@ -112,11 +84,11 @@ func TestRollingHashInASnapshotIsChecked(t *testing.T) {
 		chain []byte
 		text  string
 	}{
-		"cut":        {chain[:len(chain)-1], "snapshot: rolling hash: corrupt: hash of the checkpoint at offset 16"},
-		"longer":     {append(bytes.Clone(chain), 0), "snapshot: rolling hash: corrupt: 1 octets too many"},
+		"cut":        {chain[:len(chain)-1], "snapshot: rolling hash: corrupt: time of the newest end at offset 24"},
+		"longer":     {append(bytes.Clone(chain), 1, 0), "snapshot: rolling hash: corrupt: 1 octets too many"},
 		"at entry 0": {set(15, 0), "snapshot: rolling hash: corrupt: index of the checkpoint"},
 	} {
-		if err := refused(t, f, joined(head, blocks[0], blocks[1], blocks[2], tc.chain, blocks[4])); !strings.Contains(err.Error(), tc.text) {
+		if err := refused(t, f, joined(head, blocks[0], blocks[1], blocks[2], tc.chain, blocks[4], blocks[5])); !strings.Contains(err.Error(), tc.text) {
 			t.Errorf("%s: error %q, want %q", name, err, tc.text)
 		}
 	}

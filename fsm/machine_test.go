@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
 )
 
 // start is the cluster time at which the logs of these tests begin.
@@ -25,9 +26,17 @@ type testingT interface {
 	Fatalf(format string, args ...any)
 }
 
+// newAtFloor returns a state machine whose log needs no prologue.
+func newAtFloor(c Config) *FSM {
+	f := New(c)
+	f.level.Store(FloorLevel)
+	f.mark = Checkpoint{Index: 1}
+	return f
+}
+
 // newFSM is a state machine that fails the test when it halts.
 func newFSM(t testingT) *FSM {
-	return New(Config{Halt: func(err error) { t.Fatalf("halted: %v", err) }})
+	return newAtFloor(Config{Halt: func(err error) { t.Fatalf("halted: %v", err) }})
 }
 
 // halted applies an entry, and is the error with which the state machine halts.
@@ -39,7 +48,7 @@ func halted(t testingT, l *raft.Log) (err error) {
 			t.Fatalf("log entry %d was applied", l.Index)
 		}
 	}()
-	New(Config{Halt: func(e error) { err = e; panic(stopped{}) }}).Apply(l)
+	newAtFloor(Config{Halt: func(e error) { err = e; panic(stopped{}) }}).Apply(l)
 	return err
 }
 
@@ -76,9 +85,11 @@ func (b *builder) changes(s Session, changes ...Change) *raft.Log {
 	return b.add(AppendChanges(nil, s, changes))
 }
 func (b *builder) begin(s Session, links bool) *raft.Log {
-	return b.add(AppendResyncBegin(nil, s, links))
+	return b.add(AppendStatementBegin(nil, s, store.Statement{All: true, Links: links}))
 }
-func (b *builder) end(s Session) *raft.Log { return b.add(AppendResyncEnd(nil, s)) }
+func (b *builder) end(s Session) *raft.Log {
+	return b.add(AppendStatementEnd(nil, s, store.StatementEnd{}))
+}
 
 // apply applies one entry and is its result.
 func apply(t testingT, f *FSM, l *raft.Log) Result {

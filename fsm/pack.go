@@ -5,15 +5,10 @@ import (
 	"slices"
 
 	"github.com/klauspost/compress/s2"
-
-	"github.com/leasehold/leasehold/fsm/internal/level"
 )
 
-// PackedLevel is the lowest format level at which compressed log entries may be proposed: see AppendPacked.
-const PackedLevel = level.Sessions
-
 // flagPacked says that the payload of a log entry is compressed: a block of S2 (an extension of Snappy), which begins with the uncompressed length, a
-// varint. It came with level 6.
+// varint.
 const flagPacked = 2
 
 // AppendPacked compresses the payload of a log entry, and appends the compressed entry to dst. The input is an entry that another Append

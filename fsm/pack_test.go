@@ -55,7 +55,7 @@ func TestPackedEntryOfLevel6(t *testing.T) {
 	}
 	sameAs(t, plain, reseal(now[6:]))
 	// Another release may pack otherwise, but must read this.
-	sameAs(t, plain, golden(t, "v6", "packed.entry", now[6:]))
+	sameAs(t, plain, stored(t, "v6/packed.entry"))
 }
 
 func TestWhatDoesNotBecomeShorterStays(t *testing.T) {

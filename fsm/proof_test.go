@@ -1,13 +1,12 @@
 package fsm
 
 import (
-	"bytes"
 	"fmt"
 	"net/netip"
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
+	"github.com/leasehold/leasehold/fsm/store"
 )
 
 // leased is news that client n has an address, in the subnet that its source calls id.
@@ -33,49 +32,6 @@ func onLinks(f *FSM) map[string]int {
 		}
 	}
 	return out
-}
-
-// TestRaisedLevelPutsLeasesBack has the subnets of a source numbered again at level 5, which moves its leases to wrong links. Level
-// 6 puts them back a bit at a time, and a state machine that is restored in the midst of it does the same as the others.
-func TestRaisedLevelPutsLeasesBack(t *testing.T) {
-	const clients = 400
-	b, f := newLog(t), newFSM(t)
-	s := Session{Source: "kea", Epoch: 1}
-	next := func() Session { s.Sequence++; return s }
-	apply(t, f, b.add(AppendLevel(nil, level.Expiries), nil))
-	link := func(id int, prefix string) Change {
-		c := defineLink(fmt.Sprint("subnet ", id), prefix, fmt.Sprint(id))
-		c.Link.Relays = nil
-		return c
-	}
-	apply(t, f, b.changes(next(), link(1, "2001:db8:a::/48"), link(2, "2001:db8:b::/48")))
-	var leases []Change
-	for n := range clients {
-		leases = append(leases, leased(n, []string{"2001:db8:a::/48", "2001:db8:b::/48"}[n%2], fmt.Sprint(1+n%2)))
-	}
-	apply(t, f, b.changes(next(), leases...))
-	right := fmt.Sprint(onLinks(f))
-	apply(t, f, b.changes(next(), link(1, "2001:db8:b::/48"), link(2, "2001:db8:c::/48")))
-	if wrong := fmt.Sprint(onLinks(f)); wrong == right {
-		t.Fatalf("nothing moves at level 5: %s", wrong)
-	}
-	apply(t, f, b.changes(next(), link(3, "2001:db8:a::/48")))
-
-	raised := len(b.logs)
-	apply(t, f, b.add(AppendLevel(nil, level.Sessions), nil))
-	steps := 1
-	for ; apply(t, f, b.tick(20)).More; steps++ {
-	}
-	if now := fmt.Sprint(onLinks(f)); now != right || steps < 3 {
-		t.Errorf("after %d steps leases are on %s, want some more steps and %s", steps, now, right)
-	}
-	for cut := raised; cut < len(b.logs); cut += 2 {
-		restored := restore(t, snapshotAfter(t, b.logs[:cut]))
-		restored.ApplyBatch(b.logs[cut:])
-		if !bytes.Equal(snapshotOf(t, restored), snapshotOf(t, f)) {
-			t.Errorf("restored %d entries after the level was raised, the state is another", cut-raised)
-		}
-	}
 }
 
 // TestSubnetsNumberedAgain states the links of a source again, with other names for them, while its leases keep the old names. All
@@ -104,13 +60,12 @@ func TestSubnetsNumberedAgain(t *testing.T) {
 		b, f := newLog(t), newFSM(t)
 		s := Session{Source: "kea", Epoch: 1}
 		next := func() Session { s.Sequence++; return s }
-		apply(t, f, b.add(AppendLevel(nil, level.Sessions), nil))
 		apply(t, f, b.changes(next(), subnet(1, "a"), subnet(2, "b"), subnet(3, "c"),
 			leased(1, "2001:db8:a::/64", "1"), leased(2, "2001:db8:b::/64", "2"), leased(3, "2001:db8:c::/64", "3"),
 			delegated(4, "2001:db8:9000::/56", "1", "2001:db8:a::1"), delegated(5, "2001:db8:9000:100::/56", "2", "2001:db8:b::1"),
 			delegated(6, "2001:db8:8000:b01::/64", "2", ""), delegated(7, "2001:db8:8000:c01::/64", "3", "")))
 		before, change := onLinks(f), f.store.Load().Change()
-		apply(t, f, b.begin(next(), true))
+		apply(t, f, b.add(AppendStatementBegin(nil, next(), store.Statement{Links: true})))
 		for _, link := range again {
 			apply(t, f, b.changes(next(), link))
 		}

@@ -80,10 +80,10 @@ func (n *network) link(s *server, i int) *binding.Link {
 	if n.oneIn(2) {
 		l.Relays = []netip.Addr{address6(32+other(), 0, 1)}
 	}
-	if n.level >= 6 && n.oneIn(2) {
+	if n.oneIn(2) {
 		l.Pools, l.Complete = []netip.Prefix{netip.PrefixFrom(address6(16+other(), 0, 0), 48)}, n.oneIn(2)
 	}
-	if n.level >= 10 && n.oneIn(3) {
+	if n.oneIn(3) {
 		l.Title, l.AddressPools = "title", []binding.Range{{First: first, Last: first.Next()}}
 	}
 	return l
@@ -215,7 +215,7 @@ func (n *network) reportLate(s *server) {
 		return
 	}
 	b := pick(n, n.granted[max(0, len(n.granted)-12):]...)
-	if n.level >= 9 && n.oneIn(10) {
+	if n.oneIn(10) {
 		b = n.lease(&server{ipv4: !s.ipv4}, 0, 0)
 	} else if n.oneIn(3) {
 		b.LinkName = []byte("1")
@@ -245,15 +245,9 @@ func (n *network) beginResync(s *server) {
 	}
 	command := uint16(s.session.Epoch) == commandEpoch
 	st := store.Statement{Agent: s.look.Agent, Memory: s.memory, Links: !command || n.oneIn(2), All: command && !n.oneIn(3), IPv4: s.ipv4}
-	st.Once, st.Copy = command && n.level >= 9, command && n.level >= 10 && n.oneIn(3)
-	if n.level >= 11 {
-		st.Host = s.host
-	}
-	if n.level < 6 {
-		n.add(fsm.AppendResyncBegin(nil, s.nextBatch(), st.Links))
-	} else {
-		n.add(fsm.AppendStatementBegin(nil, s.nextBatch(), st))
-	}
+	st.Once, st.Copy = command, command && n.oneIn(3)
+	st.Host = s.host
+	n.add(fsm.AppendStatementBegin(nil, s.nextBatch(), st))
 	s.resyncing = true
 	var links []fsm.Change
 	for _, l := range s.links {
@@ -275,16 +269,10 @@ func (n *network) sendLeases(s *server) {
 func (n *network) endResync(s *server) {
 	n.sendLeases(s)
 	s.resyncing = false
-	if n.level < 6 {
-		n.add(fsm.AppendResyncEnd(nil, s.nextBatch()))
-		return
-	}
 	now := uint32(n.clock / 1000)
-	end := store.StatementEnd{Now: pick(n, now, now, now+100, 0), Dated: n.level >= 9 && n.oneIn(2), DataAge: pick[uint32](n, 0, 5000)}
-	if n.level >= 10 {
-		end.Lost, end.LongestLease = n.oneIn(30), pick[uint32](n, 0, 90)
-	}
-	n.add(fsm.AppendStatementEndWith(nil, s.nextBatch(), end))
+	end := store.StatementEnd{Now: pick(n, now, now, now+100, 0), Dated: n.oneIn(2), DataAge: pick[uint32](n, 0, 5000)}
+	end.Lost, end.LongestLease = n.oneIn(30), pick[uint32](n, 0, 90)
+	n.add(fsm.AppendStatementEnd(nil, s.nextBatch(), end))
 }
 
 func (n *network) fault(s *server) {
@@ -336,6 +324,6 @@ func (n *network) fault(s *server) {
 	case 12: // a batch comes twice, or too early
 		wrong := s.session
 		wrong.Sequence = pick(n, 1, wrong.Sequence+2)
-		n.add(fsm.AppendResyncEnd(nil, wrong))
+		n.add(fsm.AppendStatementEnd(nil, wrong, store.StatementEnd{}))
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"iter"
 	"math/rand/v2"
 	"net/netip"
-	"slices"
 	"testing"
 	"time"
 
@@ -19,16 +18,16 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// The releases have recorded these logs, so the log of a released level and a seed never changes. A step for a new level draws random numbers
+// The last release has recorded the logs of the floor, so they must not change. A step for a new level draws random numbers
 // only once the log has that level. No entry is compressed, because the compressor's output may change with its version and the processor.
 
 // logsOfLevel is how many logs of a round end at each level.
-var logsOfLevel = [...]int{1: 3, 4, 6, 8, 10, 16, 10, 3, 16, 40, 56, 12, 12, 12, 12}
+var logsOfLevel = [...]int{fsm.FloorLevel: 150, fsm.MaxLevel: 24}
 
 // randomLogs yields the logs of some rounds of seeds. With round 0, the fixed logs follow.
 func randomLogs(t *testing.T, firstRound, rounds int) iter.Seq[replay.Log] {
 	return func(yield func(replay.Log) bool) {
-		for level := fsm.FirstLevel; level <= fsm.MaxLevel; level++ {
+		for level := fsm.FloorLevel; level <= fsm.MaxLevel; level++ {
 			n := logsOfLevel[level]
 			for seed := firstRound * n; seed < (firstRound+rounds)*n; seed++ {
 				if !yield(randomLog(t, level, seed)) {
@@ -72,21 +71,24 @@ func randomLog(t *testing.T, level uint32, seed int) replay.Log {
 	n.log = replay.Log{Name: fmt.Sprintf("level%d-seed%d", level, seed), Level: level}
 	n.calm = n.oneIn(2)
 	n.settings()
+	for range n.IntN(3) {
+		n.add(fsm.AppendTick(nil, 1024), nil) // the rest of the prologue
+	}
 	length := 300
 	if extreme := n.extreme(seed % logsOfLevel[level]); extreme != nil {
 		n.raise(level)
 		extreme()
 		length = len(n.log.Entries) + 30
 	} else {
-		n.raise(pick(n, level, level, level, max(level-1, 1), 1+n.Uint32N(level)))
-		n.addServers(n.level >= 9 && n.oneIn(2), pick(n, 1, 2, 2, 3), pick(n, 0, 0, 1, 1, 2))
+		n.raise(pick(n, level, fsm.FloorLevel))
+		n.addServers(n.oneIn(2), pick(n, 1, 2, 2, 3), pick(n, 0, 0, 1, 1, 2))
 	}
 	for len(n.log.Entries) < length || n.level < level {
 		s := pick(n, n.servers...)
 		n.step(s)
 		if n.level < level && n.IntN(80) < int(level-n.level) {
 			pick(n, n.beginResync, n.resync, n.grant)(s) // the level rises during a resync, during a sweep, or at rest
-			n.raise(pick(n, n.level+1, n.level+1, level))
+			n.raise(level)
 		}
 	}
 	return n.log
@@ -108,7 +110,7 @@ func (n *network) raise(level uint32) {
 		n.level = level
 		n.add(fsm.AppendLevel(nil, level), nil)
 	}
-	if level >= 11 && !n.oneIn(8) {
+	if !n.oneIn(8) {
 		n.add(fsm.AppendEvents(nil), nil)
 	}
 }
@@ -152,10 +154,7 @@ func (n *network) step(s *server) {
 // tick lets the leader do its work, with the looks of the agents that are connected.
 func (n *network) tick() {
 	limit := pick[uint32](n, 0, 1, 1, 2, 1024, 1024, 1024)
-	if n.level == 9 && n.oneIn(2) {
-		n.add(fsm.AppendVouch(nil, n.someSources()), nil)
-	}
-	if n.level < 10 || n.oneIn(6) {
+	if n.oneIn(6) {
 		n.add(fsm.AppendTick(nil, limit), nil)
 		return
 	}
@@ -168,12 +167,6 @@ func (n *network) tick() {
 		r.Complete, r.Sole = n.clock-pick[binding.Time](n, 0, 50, 900), len(n.partners(s)) == 0
 		if r.Partner == proof.Updated && !n.oneIn(4) {
 			r.Contact = r.Complete - 500
-		}
-		if n.level < 11 {
-			r.Database, r.Contact, r.Replaces = 0, 0, ""
-			if r.Partner > proof.Assumed {
-				r.Partner = proof.Shared
-			}
 		}
 		if n.level >= 15 {
 			if r.Watch = pick(n, proof.Watching, proof.Watching, proof.Starting, proof.NoWatch); n.oneIn(20) {
@@ -191,18 +184,11 @@ func (n *network) someSources() []uint16 {
 }
 
 func (n *network) forget(s *server) {
-	if n.level < 6 {
-		return
-	}
 	agent := pick(n, s.look.Agent, s.look.Agent, s.look.Agent, s.look.Replaces)
 	kinds := []store.Forget{{}, {Missing: true}, {Agent: agent}, {Agent: agent, Missing: true}}
-	if n.level >= 10 {
-		kinds = append(kinds, store.Forget{Agent: s.look.Agent, Keep: true})
-	}
-	if n.level >= 11 {
-		rest := store.Forget{Agent: agent, Maintenance: true}
-		kinds = append(kinds, store.Forget{Keep: true}, rest, rest, rest)
-	}
+	kinds = append(kinds, store.Forget{Agent: s.look.Agent, Keep: true})
+	rest := store.Forget{Agent: agent, Maintenance: true}
+	kinds = append(kinds, store.Forget{Keep: true}, rest, rest, rest)
 	what := pick(n, kinds...)
 	n.add(fsm.AppendForget(nil, s.session.Source, what))
 	if what.Agent == "" && what.Missing {
@@ -210,7 +196,7 @@ func (n *network) forget(s *server) {
 	}
 	n.grant(s) // its session may be unknown now
 	s.away = !what.Maintenance || n.oneIn(2)
-	if what.Agent == "" || n.level == 10 {
+	if what.Agent == "" {
 		for _, p := range n.partners(s) {
 			n.restart(p)
 		}
@@ -219,17 +205,15 @@ func (n *network) forget(s *server) {
 
 func (n *network) administer() {
 	switch dice := n.IntN(8); {
-	case n.level >= 12 && n.oneIn(2):
+	case n.oneIn(2):
 		sources := n.someSources()
 		n.add(fsm.AppendAwait(nil, n.clock, sources), nil)
-	case dice < 3 && n.level >= 10:
+	case dice < 3:
 		n.add(fsm.AppendGrace(nil, pick(n, 0, 10*time.Second, time.Minute, time.Hour)))
-	case dice == 3 && n.level >= 2:
-		n.add(fsm.AppendCheckpoint(nil, fsm.Checkpoint{}), nil)
-	case dice == 4 && n.level >= 8:
+	case dice == 3:
+		n.add(fsm.AppendCheckpoint(nil, fsm.Checkpoint{Index: 1}), nil)
+	case dice == 4:
 		n.add(fsm.AppendDocument(nil, fsm.DocumentPolicy, fsm.Document{Version: 1 + n.Uint64N(2), Data: []byte("policy")}))
-	case dice == 5:
-		n.addTooEarly()
 	case dice == 6:
 		n.settings()
 	default:
@@ -238,52 +222,10 @@ func (n *network) administer() {
 	}
 }
 
-// addTooEarly adds entries of the next level, which every version must refuse.
-func (n *network) addTooEarly() {
-	s := fsm.Session{Source: "north", Epoch: 1, Sequence: 1}
-	switch n.level + 1 {
-	case 6:
-		n.add(fsm.AppendForget(nil, s.Source, store.Forget{}))
-		n.add(fsm.AppendStatementBegin(nil, s, store.Statement{}))
-		n.add(fsm.AppendStatementEnd(nil, s, 1))
-	case 8:
-		n.add(fsm.AppendDocument(nil, fsm.DocumentPolicy, fsm.Document{Version: 1}))
-	case 9:
-		n.add(fsm.AppendVouch(nil, nil), nil)
-		n.add(fsm.AppendStatementBegin(nil, s, store.Statement{Once: true}))
-		n.add(fsm.AppendStatementEndWith(nil, s, store.StatementEnd{Dated: true}))
-	case 10:
-		entry, _ := fsm.AppendComplete(nil, 1, nil)
-		n.add(entry, nil)
-		n.add(fsm.AppendGrace(nil, 0))
-		n.add(fsm.AppendForget(nil, s.Source, store.Forget{Agent: "a", Keep: true}))
-		n.add(fsm.AppendStatementBegin(nil, s, store.Statement{Copy: true}))
-		n.add(fsm.AppendStatementEndWith(nil, s, store.StatementEnd{Lost: true}))
-	case 11:
-		entry, _ := fsm.AppendComplete(nil, 1, []proof.Record{{Partner: proof.Down}})
-		n.add(entry, nil)
-		n.add(fsm.AppendEvents(nil), nil)
-		n.add(fsm.AppendForget(nil, s.Source, store.Forget{Keep: true}))
-		n.add(fsm.AppendForget(nil, s.Source, store.Forget{Maintenance: true}))
-		n.add(fsm.AppendStatementBegin(nil, s, store.Statement{Host: "a"}))
-	case 12:
-		n.add(fsm.AppendAwait(nil, 0, nil), nil)
-	}
-}
-
-// extreme returns the beginning of the i-th log of a round, if that log goes to a limit which random steps never reach. Such logs are slow, so
-// they are only at the levels around a change of that limit.
+// extreme returns the beginning of the i-th log of a round, if that log goes to a limit which random steps never reach.
 func (n *network) extreme(i int) func() {
-	at := func(levels ...uint32) bool { return slices.Contains(levels, n.log.Level) }
-	switch {
-	case i == 0 && at(5, 6, 7, 11):
-		return n.manyLeases
-	case i == 1 && at(5, 6, 7, 10, 11):
-		return n.manyResyncs
-	case i == 2 && at(9, 10, 11):
-		return n.manyLinks
-	case i == 3 && at(10, 11):
-		return n.manyContests
+	if all := []func(){n.manyLeases, n.manyResyncs, n.manyLinks, n.manyContests}; i < len(all) {
+		return all[i]
 	}
 	return nil
 }

@@ -80,23 +80,17 @@ func TestResyncWithoutLinksLeavesLinks(t *testing.T) {
 
 func TestSecondBeginSupersedesTheFirst(t *testing.T) {
 	b, f := newLog(t), newFSM(t)
-	one, two := Session{Source: "pair", Epoch: 1}, Session{Source: "pair", Epoch: 2}
-	apply(t, f, b.changes(Session{Source: "pair", Epoch: 1, Sequence: 1}, upsert(1), upsert(2), upsert(3)))
-	one.Sequence = 2
-	apply(t, f, b.begin(one, false))
-	apply(t, f, b.changes(Session{Source: "pair", Epoch: 1, Sequence: 3}, upsert(1)))
-	two.Sequence = 1
-	apply(t, f, b.begin(two, false))
-	apply(t, f, b.changes(Session{Source: "pair", Epoch: 2, Sequence: 2}, upsert(2)))
-	one.Sequence = 4
-	if r := apply(t, f, b.end(one)); outcome(r) != "superseded" {
-		t.Errorf("end of the first: %s", outcome(r))
-	}
-	sweepAll(t, f, b)
-	wantLive(t, f, 1, 2, 3)
-	two.Sequence = 3
-	if r := apply(t, f, b.end(two)); outcome(r) != "applied" {
-		t.Errorf("end of the second: %s", outcome(r))
+	s := Session{Source: "kea", Epoch: 1}
+	next := func() Session { s.Sequence++; return s }
+	apply(t, f, b.changes(next(), upsert(1), upsert(2), upsert(3)))
+	apply(t, f, b.begin(next(), false))
+	apply(t, f, b.changes(next(), upsert(1)))
+	apply(t, f, b.begin(next(), false))
+	apply(t, f, b.changes(next(), upsert(2)))
+	for _, want := range []string{"applied", "superseded"} {
+		if got := outcome(apply(t, f, b.end(next()))); got != want {
+			t.Errorf("an end is %s, want %s", got, want)
+		}
 	}
 	sweepAll(t, f, b)
 	wantLive(t, f, 2)

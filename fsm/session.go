@@ -7,7 +7,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
@@ -59,27 +58,14 @@ func (c *cursor) session() wireSession {
 	return s
 }
 
-// AppendResyncBegin appends a log entry that begins a resync, in which a source sends all its leases. If links is true, the source also
-// sends all its link definitions. The error wraps binding.ErrInvalid.
-func AppendResyncBegin(dst []byte, s Session, links bool) ([]byte, error) {
-	dst, err := appendSessionEntry(dst, TypeResyncBegin, s)
-	if err != nil {
-		return dst, err
-	}
-	if links {
-		return append(dst, 1), nil
-	}
-	return append(dst, 0), nil
-}
-
 // The payload of a resync-begin entry is a session and one octet of flags:
 //   - 1: the resync includes the links
-//   - 2: Statement.All (since level 6)
-//   - 4: the agent's name, after its length, and the server's memory, 8 octets, follow (since level 6)
-//   - 8: Statement.Once (since level 9)
-//   - 16: Statement.IPv4 (since level 9)
-//   - 32: Statement.Copy (since level 10)
-//   - 64: Statement.Host follows at the end, after its length (since level 11)
+//   - 2: Statement.All
+//   - 4: the agent's name, after its length, and the server's memory, 8 octets, follow
+//   - 8: Statement.Once
+//   - 16: Statement.IPv4
+//   - 32: Statement.Copy
+//   - 64: Statement.Host follows at the end, after its length
 const (
 	beginLinks = 1 << iota
 	beginAll
@@ -90,9 +76,8 @@ const (
 	beginHost
 )
 
-// AppendStatementBegin is like AppendResyncBegin, but the entry also describes the agent and its DHCP server. The epoch is taken from
-// s.Epoch; st.Epoch is ignored. The entry needs format level StatementLevel; IPv4Level if st.Once or st.IPv4 is set; ProofLevel if
-// st.Copy is; PairLevel if st.Host is. The error wraps binding.ErrInvalid.
+// AppendStatementBegin appends a log entry that begins a resync, in which an agent sends all leases of its DHCP server. The epoch is taken from
+// s.Epoch; st.Epoch is ignored. The error wraps binding.ErrInvalid.
 func AppendStatementBegin(dst []byte, s Session, st store.Statement) ([]byte, error) {
 	if n := max(len(st.Agent), len(st.Host)); n > MaxSource {
 		return dst, fmt.Errorf("%w: agent name of %d octets, want at most %d", binding.ErrInvalid, n, MaxSource)
@@ -127,14 +112,9 @@ func AppendStatementBegin(dst []byte, s Session, st store.Statement) ([]byte, er
 }
 
 // statement reads what follows the session in a log entry that begins a resync.
-func (c *cursor) statement(epoch uint64, on level.Switches) store.Statement {
+func (c *cursor) statement(epoch uint64) store.Statement {
 	flags := c.octet("flags of a resync")
-	switch {
-	case flags >= beginHost<<1,
-		flags >= beginHost && !on.ClaimsPerServer,
-		flags >= beginCopy && !on.Proofs,
-		flags >= beginOnce && !on.IPv4,
-		flags > beginLinks && !on.ResyncsPerSession:
+	if flags >= beginHost<<1 {
 		c.fail("flags of a resync")
 	}
 	st := store.Statement{Epoch: epoch, Links: flags&beginLinks != 0, All: flags&beginAll != 0, Once: flags&beginOnce != 0, IPv4: flags&beginIPv4 != 0,
@@ -148,23 +128,12 @@ func (c *cursor) statement(epoch uint64, on level.Switches) store.Statement {
 	return st
 }
 
-// AppendResyncEnd appends a log entry that ends a resync: the source has sent all its leases. The error wraps binding.ErrInvalid.
-func AppendResyncEnd(dst []byte, s Session) ([]byte, error) {
-	return appendSessionEntry(dst, TypeResyncEnd, s)
-}
-
-// AppendStatementEnd is like AppendResyncEnd, but the entry also carries the DHCP server's clock, in 4 octets after the session. The
-// argument now is that clock in seconds modulo 2^32, or 0 if the clock is unknown. The entry needs format level StatementLevel. The error
-// wraps binding.ErrInvalid.
-func AppendStatementEnd(dst []byte, s Session, now uint32) ([]byte, error) {
-	return AppendStatementEndWith(dst, s, store.StatementEnd{Now: now})
-}
-
-// AppendStatementEndWith is like AppendStatementEnd, but takes a whole store.StatementEnd. If end.Dated is set, the entry also carries
-// end.DataAge, in 4 more octets. Such an entry needs format level IPv4Level. If end.Lost or end.LongestLease is set, both stand before
-// the age, in 4 octets each, so that the length of the entry shows which fields it has. Such an entry needs ProofLevel.
-func AppendStatementEndWith(dst []byte, s Session, end store.StatementEnd) ([]byte, error) {
-	dst, err := AppendResyncEnd(dst, s)
+// AppendStatementEnd appends a log entry that ends a resync: the source has sent all its leases. The error wraps binding.ErrInvalid.
+//
+// The payload is a session, and then fields of 4 octets: end.Now; end.Lost and end.LongestLease, if one is set; end.DataAge, if end.Dated. So
+// its length shows which fields it has.
+func AppendStatementEnd(dst []byte, s Session, end store.StatementEnd) ([]byte, error) {
+	dst, err := appendSessionEntry(dst, TypeResyncEnd, s)
 	if err != nil {
 		return dst, err
 	}
@@ -179,6 +148,20 @@ func AppendStatementEndWith(dst []byte, s Session, end store.StatementEnd) ([]by
 		dst = binary.BigEndian.AppendUint32(dst, end.DataAge)
 	}
 	return dst, nil
+}
+
+// statementEnd reads what follows the session in a log entry that ends a resync.
+func (c *cursor) statementEnd() (end store.StatementEnd) {
+	if len(c.rest) > 0 {
+		end.Now = c.uint32("clock of the server")
+	}
+	if len(c.rest) >= 8 {
+		end.Lost, end.LongestLease = c.uint32("loss") != 0, c.uint32("longest lease time")
+	}
+	if end.Dated = len(c.rest) > 0; end.Dated {
+		end.DataAge = c.uint32("age of the data")
+	}
+	return end
 }
 
 func appendSessionEntry(dst []byte, t Type, s Session) ([]byte, error) {

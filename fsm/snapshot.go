@@ -9,7 +9,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
@@ -18,26 +17,21 @@ type snapshot struct {
 	header    header
 	settings  []byte
 	sources   []byte
-	chain     []byte     // the encoded rolling hash; empty at format level 1
-	documents *documents // nil below DocumentLevel
+	chain     []byte // the encoded rolling hash
+	documents *documents
 	view      *store.View
 }
 
 // Snapshot captures the current state for Raft: a view of the store, and copies of the settings and sessions, which are small.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
-	s := &snapshot{view: f.store.Load().Snapshot(), sources: f.sources.append(nil)}
+	if f.Level() < FloorLevel {
+		return nil, fmt.Errorf("the cluster has not reached format level %d yet: %w", FloorLevel, raft.ErrNothingNewToSnapshot)
+	}
+	s := &snapshot{view: f.store.Load().Snapshot(), sources: f.sources.append(nil), documents: f.documents.Load()}
 	s.header = header{level: f.Level(), index: s.view.Index(), term: f.term, clock: f.Clock()}
-	if f.switches().RollingHash {
-		s.chain = appendChain(nil, f.chain, f.mark)
-	}
-	if f.switches().RemembersLastTick {
-		s.chain = binary.BigEndian.AppendUint64(s.chain, uint64(f.Ended()))
-	}
-	if f.switches().EventsOnDemand && f.KeepsEvents() {
+	s.chain = binary.BigEndian.AppendUint64(appendChain(nil, f.chain, f.mark), uint64(f.Ended()))
+	if f.KeepsEvents() {
 		s.chain = append(s.chain, 1)
-	}
-	if f.switches().Documents {
-		s.documents = f.documents.Load()
 	}
 	if f.settings.ClusterID != "" {
 		s.settings = f.settings.append(nil)
@@ -68,12 +62,12 @@ func (s *snapshot) write(w io.Writer) error {
 		kind byte
 		data io.WriterTo
 	}
-	sections := []section{{sectionSettings, bytes.NewReader(s.settings)}, {sectionSources, bytes.NewReader(s.sources)}, {sectionStore, s.view}}
-	if len(s.chain) > 0 {
-		sections = append(sections, section{sectionChain, bytes.NewReader(s.chain)})
-	}
-	if s.documents != nil {
-		sections = append(sections, section{sectionDocuments, bytes.NewReader(s.documents.append(nil))})
+	sections := []section{
+		{sectionSettings, bytes.NewReader(s.settings)},
+		{sectionSources, bytes.NewReader(s.sources)},
+		{sectionStore, s.view},
+		{sectionChain, bytes.NewReader(s.chain)},
+		{sectionDocuments, bytes.NewReader(s.documents.append(nil))},
 	}
 	for _, section := range sections {
 		if err := b.section(section.kind); err != nil {
@@ -96,7 +90,7 @@ func (s *snapshot) Release() { s.view.Release() }
 // these entries may already be deleted from the log. Also, readers that have seen a later index would get older data.
 func (f *FSM) Restore(from io.ReadCloser) error {
 	defer from.Close()
-	r, err := readSnapshot(from)
+	r, err := readSnapshot(from, f.config.Convert)
 	if err != nil {
 		if damage := from.Close(); damage != nil { // Close reports a damaged file, which is then the real cause
 			err = damage
@@ -107,6 +101,7 @@ func (f *FSM) Restore(from io.ReadCloser) error {
 		return fmt.Errorf("snapshot ends at entry %d, but the state already has all up to %d", r.header.index, f.applied)
 	}
 	f.term, f.applied, f.chain = r.header.term, r.header.index, r.chain
+	f.restored = r.store.Change()
 	f.level.Store(r.header.level)
 	f.news.Store(enoughNews) // it is not known what was applied since the checkpoint
 	f.mu.Lock()
@@ -144,10 +139,13 @@ type restored struct {
 // maxSmallSection is how large settings, sessions and the rolling hash may be in a snapshot.
 const maxSmallSection = 2 << 20
 
-func readSnapshot(from io.Reader) (restored, error) {
+func readSnapshot(from io.Reader, convert bool) (restored, error) {
 	b, h, err := newBlockReader(from)
 	if err != nil {
 		return restored{}, err
+	}
+	if h.level < FloorLevel && !convert {
+		return restored{}, errOld(h.level)
 	}
 	r := restored{header: h}
 	settings, err := b.whole(sectionSettings, maxSmallSection)
@@ -175,7 +173,7 @@ func readSnapshot(from io.Reader) (restored, error) {
 	if r.store, err = store.Restore(b); err != nil {
 		return restored{}, fmt.Errorf("bindings: %w", err)
 	}
-	if level.At(h.level).RollingHash {
+	if h.level >= hashLevel {
 		chain, err := b.whole(sectionChain, maxSmallSection)
 		if err != nil {
 			return restored{}, err
@@ -184,7 +182,7 @@ func readSnapshot(from io.Reader) (restored, error) {
 			return restored{}, fmt.Errorf("rolling hash: %w", err)
 		}
 	}
-	if level.At(h.level).Documents {
+	if h.level >= documentLevel {
 		documents, err := b.whole(sectionDocuments, maxDocumentsSection)
 		if err != nil {
 			return restored{}, err
@@ -193,7 +191,7 @@ func readSnapshot(from io.Reader) (restored, error) {
 			return restored{}, fmt.Errorf("documents: %w", err)
 		}
 	}
-	if !level.At(h.level).RemembersLastTick { // the header's clock is no substitute: it may come from a leader that ended no leases, or from Succeed
+	if h.level < sessionLevel { // the header's clock is no substitute: it may come from a leader that ended no leases, or from Succeed
 		r.ended = r.sources.fed()
 	}
 	return r, b.close()

@@ -42,7 +42,7 @@ func TestRestoreBringsEverythingBack(t *testing.T) {
 	f.ApplyBatch(logs)
 	snapshot := snapshotOf(t, f)
 	var told []string
-	g := New(Config{Applied: func(index uint64, clock binding.Time) { told = append(told, fmt.Sprint(index, clock)) }})
+	g := newAtFloor(Config{Applied: func(index uint64, clock binding.Time) { told = append(told, fmt.Sprint(index, clock)) }})
 	apply(t, g, newLog(t).changes(Session{Source: "old", Epoch: 1, Sequence: 1}, upsert(77)))
 	before := g.View()
 	defer before.Release()
@@ -154,10 +154,10 @@ func TestSnapshotThatDoesNotFitTogetherIsRefused(t *testing.T) {
 	f := newFSM(t)
 	f.ApplyBatch(sample(t))
 	head, blocks := blocksOf(snapshotOf(t, f))
-	if len(blocks) != 4 {
+	if len(blocks) != 6 {
 		t.Fatalf("%d blocks", len(blocks))
 	}
-	settings, sessions, bindings, end := blocks[0], blocks[1], blocks[2], blocks[3]
+	settings, sessions, bindings, chain, documents, end := blocks[0], blocks[1], blocks[2], blocks[3], blocks[4], blocks[5]
 	with := func(b []byte, at int, value byte) []byte { b = bytes.Clone(b); b[at] = value; return b }
 	numbered := func(b []byte, n byte) []byte { return with(b, 4, n) }
 	for name, tc := range map[string]struct {
@@ -167,23 +167,23 @@ func TestSnapshotThatDoesNotFitTogetherIsRefused(t *testing.T) {
 		"text":                     {[]byte(strings.Repeat("not a snapshot ", 10)), "snapshot: header: corrupt: magic"},
 		"newer version":            {joined(with(head, 9, 11), blocks...), "snapshot: header: unknown format version: version 11, this node reads versions up to 10: run the newer version"},
 		"newer level":              {joined(with(with(head, 9, 4), 11, byte(MaxLevel)+1), blocks...), fmt.Sprintf("written at level %d, this node reads levels up to %d: run the newer version", MaxLevel+1, MaxLevel)},
-		"version 2 at level 1":     {joined(with(head, 9, 2), blocks...), "snapshot: header: corrupt: version and level 00020000"},
+		"version 2 at level 1":     {joined(with(with(head, 9, 2), 11, 0), blocks...), "snapshot: header: corrupt: version and level 00020000"},
 		"version 2 at level 3":     {joined(with(with(head, 9, 2), 11, 3), blocks...), "snapshot: header: corrupt: version and level 00020003"},
-		"version 1 at level 2":     {joined(with(head, 11, 2), blocks...), "snapshot: header: corrupt: version and level 00010002"},
-		"version 0":                {joined(with(head, 9, 0), blocks...), "snapshot: header: corrupt: version and level 00000000"},
-		"no rolling hash":          {joined(with(with(head, 9, 2), 11, 2), blocks...), "snapshot: block 2: corrupt: section 255, want 4"},
+		"version 1 at level 2":     {joined(with(with(head, 9, 1), 11, 2), blocks...), "snapshot: header: corrupt: version and level 00010002"},
+		"version 0":                {joined(with(head, 9, 0), blocks...), "snapshot: header: corrupt: version and level 0000000e"},
+		"no rolling hash":          {joined(head, settings, sessions, bindings, numbered(documents, 3), end), "corrupt: section 5, want 4"},
 		"header changed":           {append(with(head, 30, 77), bytes.Join(blocks, nil)...), "snapshot: header: corrupt: checksum"},
 		"clock past all time":      {joined(with(head, 44, 1), blocks...), "snapshot: header: corrupt: clock"},
 		"another cluster's header": {joined(with(head, 12, 99), blocks...), "header of cluster 6393b3a4-"},
-		"a block is missing":       {joined(head, settings, sessions, end), "snapshot: block 2: corrupt: numbered 3"},
+		"a block is missing":       {joined(head, settings, sessions, end), "snapshot: block 2: corrupt: numbered 5"},
 		"a block comes twice":      {joined(head, settings, settings, sessions, bindings, end), "snapshot: block 1: corrupt: numbered 0"},
 		"one block too many":       {joined(head, settings, numbered(settings, 1), numbered(sessions, 2), numbered(bindings, 3), end), "snapshot: settings: corrupt"},
 		"sections swapped":         {joined(head, numbered(sessions, 0), numbered(settings, 1), bindings, end), "snapshot: block 0: corrupt: section 2, want 1"},
 		"a section goes back":      {joined(head, settings, sessions, bindings, numbered(sessions, 3), end), "snapshot: "},
 		"unknown section":          {joined(head, settings, sessions, with(bindings, 0, 9), end), "snapshot: block 2: corrupt: section 9, want 3"},
-		"totals":                   {joined(head, settings, sessions, bindings, with(end, blockHeader+7, 9)), "snapshot: end: corrupt: totals"},
-		"bindings cut":             {joined(head, settings, sessions, bindings[:len(bindings)-9], end), "snapshot: bindings: "},
-		"bindings too long":        {joined(head, settings, sessions, append(bytes.Clone(bindings), 1, 2), end), "snapshot: "},
+		"totals":                   {joined(head, settings, sessions, bindings, chain, documents, with(end, blockHeader+7, 9)), "snapshot: end: corrupt: totals"},
+		"bindings cut":             {joined(head, settings, sessions, bindings[:len(bindings)-9], chain, documents, end), "snapshot: bindings: "},
+		"bindings too long":        {joined(head, settings, sessions, append(bytes.Clone(bindings), 1, 2), chain, documents, end), "snapshot: "},
 		"sources out of order":     {joined(head, settings, with(sessions, blockHeader+2, 'z'), bindings, end), "snapshot: sources: corrupt: order of sources"},
 		"a block of a megabyte and more": {func() []byte {
 			b := joined(head, settings)

@@ -13,10 +13,8 @@ import (
 
 // Limits on the sources and epochs that the state machine remembers.
 const (
-	MaxSources = 1024 // maximum number of sources in a cluster
-	MaxEpochs  = 8    // epochs that are remembered for each source; from format level 12 on, two more for each agent that it may have
-
-	maxEpochsOfManyServers = MaxEpochs + 2*store.MaxAgents // all agents may restart at once
+	MaxSources = 1024                  // maximum number of sources in a cluster
+	MaxEpochs  = 8 + 2*store.MaxAgents // epochs that are remembered for each source; all agents may restart at once
 )
 
 // ErrTooManySources is returned for a batch from a new source if the cluster already has MaxSources sources.
@@ -41,11 +39,9 @@ func (f *FSM) Deletions(source string) map[string]int { return f.store.Load().De
 // makeRoomForEpoch forgets the epoch that has been quiet longest, if the source has no room for another. The current epoch of an agent stays,
 // because that agent would begin a new one, and displace the next.
 func (f *FSM) makeRoomForEpoch(src *source) {
-	limit := MaxEpochs
-	if f.switches().ManyServers {
-		limit = maxEpochsOfManyServers
-	}
-	if len(src.epochs) >= limit {
+	if f.Level() < serversLevel {
+		src.epochs = src.epochs[max(len(src.epochs)+1-oldMaxEpochs, 0):]
+	} else if len(src.epochs) >= MaxEpochs {
 		i := slices.IndexFunc(src.epochs, func(e epoch) bool { return !f.store.Load().IsCurrentEpoch(src.name, e.epoch) })
 		src.epochs = slices.Delete(src.epochs, i, i+1)
 	}
@@ -55,7 +51,6 @@ func (f *FSM) makeRoomForEpoch(src *source) {
 type source struct {
 	name   string
 	epochs []epoch      // in the order of their newest batches in the log
-	resync uint64       // the epoch of the newest resync, until it ends; 0 for none
 	last   binding.Time // the clock of its newest batch
 }
 
@@ -130,14 +125,14 @@ func (s sources) applied(name string, number uint64) (uint64, bool) {
 	return 0, false
 }
 
-// The octets of the sources in a snapshot: how many, a varint, then, by name: the name after its length, a varint; the epoch of
-// the resync under way, 8 octets, 0 for none; the clock of its newest batch, 8 octets; how many epochs, a varint, then in order: the epoch, 8 octets, and its newest
+// The octets of the sources in a snapshot: how many, a varint, then, by name: the name after its length, a varint; 8 unused
+// octets; the clock of its newest batch, 8 octets; how many epochs, a varint, then in order: the epoch, 8 octets, and its newest
 // sequence, a varint.
 func (s sources) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(s)))
 	for _, name := range slices.Sorted(maps.Keys(s)) {
 		src := s[name]
-		dst = binary.BigEndian.AppendUint64(appendText(dst, name), src.resync)
+		dst = binary.BigEndian.AppendUint64(appendText(dst, name), 0)
 		dst = binary.BigEndian.AppendUint64(dst, uint64(src.last))
 		dst = binary.AppendUvarint(dst, uint64(len(src.epochs)))
 		for _, e := range src.epochs {
@@ -152,8 +147,10 @@ func parseSources(b []byte) (sources, error) {
 	s := sources{}
 	before := ""
 	for range c.count(MaxSources, "number of sources") {
-		src := &source{name: string(c.octets(MaxSource, "source name")), resync: c.uint64("resync"), last: binding.Time(c.uint64("time of the newest batch"))}
-		for range c.count(maxEpochsOfManyServers, "number of epochs") {
+		src := &source{name: string(c.octets(MaxSource, "source name"))}
+		c.take(8, "unused octets")
+		src.last = binding.Time(c.uint64("time of the newest batch"))
+		for range c.count(MaxEpochs, "number of epochs") {
 			src.epochs = append(src.epochs, epoch{c.uint64("epoch"), c.uvarint("sequence")})
 		}
 		if src.name <= before {

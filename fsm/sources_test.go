@@ -133,7 +133,7 @@ func TestAFullSourceForgetsNoAgent(t *testing.T) {
 			t.Fatalf("agent %d: %v", n+1, r.Err)
 		}
 	}
-	for epoch := range uint64(2 * maxEpochsOfManyServers) {
+	for epoch := range uint64(2 * MaxEpochs) {
 		apply(t, f, b.changes(Session{Source: "kea", Epoch: epoch + 1, Sequence: 1}, upsert(1)))
 	}
 	for n := range uint64(store.MaxAgents + 1) {
@@ -142,7 +142,7 @@ func TestAFullSourceForgetsNoAgent(t *testing.T) {
 		}
 	}
 	restored, err := parseSources(f.sources.append(nil))
-	if err != nil || len(restored["kea"].epochs) != maxEpochsOfManyServers {
+	if err != nil || len(restored["kea"].epochs) != MaxEpochs {
 		t.Errorf("restored %v, %v", restored["kea"], err)
 	}
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -29,6 +30,8 @@ type Succession struct {
 // If clusterID is not empty, it becomes the cluster's id. clusterID must be a UUID in lower case; otherwise the error wraps
 // binding.ErrInvalid.
 //
+// A state from below FloorLevel gets that level.
+//
 // Call Succeed offline, on a state to which no more log entries will be applied. Succeed must not run concurrently with Apply.
 func (f *FSM) Succeed(now binding.Time, clusterID string) (Succession, error) {
 	if clusterID != "" {
@@ -36,16 +39,20 @@ func (f *FSM) Succeed(now binding.Time, clusterID string) (Succession, error) {
 			return Succession{}, fmt.Errorf("succeed: cluster id: %w", err)
 		}
 	}
+	if f.applied == 0 {
+		return Succession{}, errors.New("succeed: the log has no entries, so there is nothing to keep: start a new cluster with empty data directories")
+	}
 	second := binding.Time(1000)
 	since := (max(now, f.Clock())/second + 1) * second
 	f.mu.Lock()
 	for _, src := range f.sources {
-		src.epochs, src.resync = nil, 0
+		src.epochs = nil
 	}
 	if clusterID != "" {
 		f.settings.ClusterID = clusterID
 	}
 	f.mu.Unlock()
+	f.finishConversion()
 	f.clock.Store(int64(since))
 	f.maintained.Store(0)
 	f.store.Load().BeginHistory(since)

@@ -89,26 +89,3 @@ func TestEnded(t *testing.T) {
 		}
 	}
 }
-
-// A snapshot of an older level does not tell it. Nothing shows then that a leader ended leases after the newest batch.
-func TestEndedOfAnOldSnapshot(t *testing.T) {
-	b, f := newLog(t), newFSM(t)
-	apply(t, f, b.changes(Session{Source: "kea", Epoch: 1, Sequence: 1}, upsert(1)))
-	fed := b.clock
-	b.clock += 60_000
-	apply(t, f, b.tick(0))
-	if got := restore(t, snapshotOf(t, f)).Ended(); got != fed {
-		t.Errorf("leases ended at %d, want %d", got, fed)
-	}
-}
-
-// Only the level whose snapshots begin to tell it sets it back to the newest batch.
-func TestEndedOutlivesTheRiseToAnOldLevel(t *testing.T) {
-	b, f := newLog(t), newFSM(t)
-	apply(t, f, b.tick(1))
-	ended := b.clock
-	apply(t, f, b.add(AppendLevel(nil, StatementLevel-1), nil))
-	if got := f.Ended(); got != ended {
-		t.Errorf("leases ended at %d, want %d", got, ended)
-	}
-}

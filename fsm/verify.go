@@ -42,5 +42,14 @@ func VerifySnapshot(r io.Reader) (SnapshotInfo, error) {
 	return info, nil
 }
 
+// CheckSnapshotLevel reads the header of a snapshot. The error wraps ErrOld if only a conversion reads it, or is one of VerifySnapshot.
+func CheckSnapshotLevel(r io.Reader) error {
+	_, h, err := newBlockReader(r)
+	if err == nil && h.level < FloorLevel {
+		return errOld(h.level)
+	}
+	return err
+}
+
 // sectionEndSize is how many octets of data the last block has: the totals.
 const sectionEndSize = 16

@@ -16,7 +16,7 @@ func TestVerifySnapshot(t *testing.T) {
 	f.ApplyBatch(sample(t))
 	snapshot := snapshotOf(t, f)
 	got, err := VerifySnapshot(iotest.OneByteReader(bytes.NewReader(snapshot)))
-	want := SnapshotInfo{ClusterID: testSettings.ClusterID, Level: FirstLevel, Index: f.Applied(), Term: 3, Clock: f.Clock(), Size: uint64(len(snapshot))}
+	want := SnapshotInfo{ClusterID: testSettings.ClusterID, Level: FloorLevel, Index: f.Applied(), Term: 3, Clock: f.Clock(), Size: uint64(len(snapshot))}
 	if err != nil || got != want {
 		t.Errorf("verified %+v, %v; want %+v", got, err, want)
 	}
@@ -52,7 +52,7 @@ func TestVerifySnapshotNoticesEverything(t *testing.T) {
 
 // FuzzVerifySnapshot: whatever the octets are, with checksums that fit, what is read of them is bounded by what is there, and what Restore takes is whole.
 func FuzzVerifySnapshot(f *testing.F) {
-	m := New(Config{})
+	m := newAtFloor(Config{})
 	m.ApplyBatch(sample(f))
 	snapshot := snapshotOf(f, m)
 	f.Add(snapshot)
@@ -69,7 +69,7 @@ func FuzzVerifySnapshot(f *testing.F) {
 		if err == nil && info.Size != uint64(len(b)) {
 			t.Errorf("%d octets are whole as %d", len(b), info.Size)
 		}
-		if rerr := New(Config{}).Restore(io.NopCloser(bytes.NewReader(b))); rerr == nil && err != nil {
+		if rerr := newAtFloor(Config{}).Restore(io.NopCloser(bytes.NewReader(b))); rerr == nil && err != nil {
 			t.Errorf("restored, but not whole: %v", err)
 		}
 	})

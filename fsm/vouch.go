@@ -1,27 +1,13 @@
 package fsm
 
 import (
-	"encoding/binary"
 	"math"
-	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
 )
 
-// IPv4Level is the lowest format level at which IPv4 leases, IPv4 links and the entries of AppendVouch may be proposed.
-const IPv4Level = level.IPv4
-
-// AppendVouch appends a log entry that lists all IPv4 sources whose agents are up to date: see store.Store.Vouch. The entry's payload is
-// the sorted source numbers, each as a varint. The start of a new Raft term has the same effect as an entry with an empty list.
-func AppendVouch(dst []byte, sources []uint16) []byte {
-	dst = appendEntryHeader(dst, TypeVouch)
-	for _, number := range slices.Sorted(slices.Values(sources)) {
-		dst = binary.AppendUvarint(dst, uint64(number))
-	}
-	return dst
-}
-
+// applyVouch applies a list of the IPv4 sources whose agents were up to date: see store.Store.Vouch. The payload is their sorted numbers, each as a
+// varint. Only leaders of format level 9 have proposed it, but it may stand after the entry that raised the level.
 func (f *FSM) applyVouch(e opened, r *Result) error {
 	c := newCursor(e.payload)
 	var sources []uint16

@@ -136,7 +136,7 @@ func (s *workload) resync(source, agent string, changes ...[]Change) {
 		}
 	}
 	session.Sequence++
-	s.add(AppendStatementEnd(nil, session, 0))
+	s.add(AppendStatementEnd(nil, session, store.StatementEnd{}))
 }
 
 func (s *workload) each(change func(i int) Change) (out []Change) {
@@ -187,7 +187,7 @@ func busyLog(t *testing.T, size int) *workload {
 	s.settings(testSettings)
 	s.add(AppendCheckpoint(nil, Checkpoint{Index: 1}), nil)
 	s.add(AppendDocument(nil, DocumentPolicy, Document{Version: 1, Data: []byte("policy")}))
-	s.add(AppendVouch(nil, []uint16{2}), nil)
+	s.add(append(appendEntryHeader(nil, TypeVouch), 2), nil)
 	s.resync("six", "a", links6(1), leases6)
 	s.chapter("repeat")
 	s.resync("six", "a", links6(2), leases6)

@@ -24,14 +24,14 @@ const certificatesKey = "leasehold-for-certificate-bin"
 func (g *Guard) DialOptions() []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, next grpc.UnaryInvoker, o ...grpc.CallOption) error {
-			ctx, err := g.onBehalf(ctx, method, conn)
+			ctx, err := g.onBehalf(ctx, method)
 			if err != nil {
 				return err
 			}
 			return next(ctx, method, request, reply, conn, o...)
 		}),
 		grpc.WithChainStreamInterceptor(func(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, next grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
-			ctx, err := g.onBehalf(ctx, method, conn)
+			ctx, err := g.onBehalf(ctx, method)
 			if err != nil {
 				return nil, err
 			}
@@ -41,7 +41,7 @@ func (g *Guard) DialOptions() []grpc.DialOption {
 }
 
 // onBehalf adds the original caller to the metadata of a forwarded call. It adds nothing to calls that the node itself starts.
-func (g *Guard) onBehalf(ctx context.Context, method string, leader *grpc.ClientConn) (context.Context, error) {
+func (g *Guard) onBehalf(ctx context.Context, method string) (context.Context, error) {
 	if _, called := peer.FromContext(ctx); !called || !g.methods[method].passedOn {
 		return ctx, nil
 	}
@@ -49,11 +49,6 @@ func (g *Guard) onBehalf(ctx context.Context, method string, leader *grpc.Client
 	by := c.by(ctx)
 	pairs := []string{onBehalfKey, url.Values{"role": {by.Role}, "name": {by.Name}, "from": {by.From}}.Encode()}
 	if c.tls {
-		if g.revocations != nil {
-			if err := g.revocations.BeforeForward(ctx, leader); err != nil {
-				return nil, err
-			}
-		}
 		if err := CheckRevoked(ctx); err != nil {
 			return nil, err
 		}

@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"fmt"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 
 	"github.com/leasehold/leasehold/cluster/audit"
@@ -22,8 +21,6 @@ type Revocations interface {
 	Lists(role, name string) bool
 	// InForceAt reports whether the member with this name has this node's list.
 	InForceAt(ctx context.Context, member string) bool
-	// BeforeForward is called before a call is forwarded. If the leader may be too old to judge the caller, it takes the leader's list.
-	BeforeForward(ctx context.Context, leader grpc.ClientConnInterface) error
 }
 
 // UseRevocations gives the guard the cluster's list. It must be called before the first gRPC call.

@@ -132,7 +132,7 @@ func (feeds) Feed(stream ingestv1.Ingest_FeedServer) error {
 
 // TestEveryMethodIsInTheTable: a method of any service that a node may serve is in the table above, and so in TestWhoMayCallWhat.
 func TestEveryMethodIsInTheTable(t *testing.T) {
-	real := rpc.NewServer(nil, nil)
+	real := rpc.NewServer(nil, nil, nil, nil)
 	registerOwn(real)
 	served := map[string]bool{}
 	for service, info := range real.GetServiceInfo() {

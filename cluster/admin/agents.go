@@ -17,6 +17,8 @@ import (
 type Reports interface {
 	// Reports returns the newest report of each agent. Only reports that this node received as the leader are included.
 	Reports() []ingest.Report
+	RequestResync(sources ...string)
+	Forgot(source, instance string)
 }
 
 // reportsTimeout limits the wait for the agents' reports from the leader. After that, sources are listed without reports.
@@ -33,10 +35,8 @@ func (s *Service) addAgents(ctx context.Context, forwarded bool, out *adminv1.So
 		out.AgentsMissing = cluster.ErrNotLeader.Error()
 	case addr == "":
 		out.LeadingMs = s.leading()
-		if s.reports != nil {
-			for _, r := range s.reports.Reports() {
-				addAgent(out, r.Source, agent(r, time.Now()))
-			}
+		for _, r := range s.reports.Reports() {
+			addAgent(out, r.Source, agent(r, time.Now()))
 		}
 	default:
 		theirs, err := s.leaderSources(ctx, addr)

@@ -77,9 +77,9 @@ func (s *Service) watch(p *sendProgress, ended <-chan error) error {
 // view returns the state to list. If consistent is true, it includes every acknowledged change; otherwise it is this node's current state.
 func (s *Service) view(ctx context.Context, consistent bool) (*store.View, error) {
 	if !consistent {
-		return s.optional.ServedView(), nil
+		return s.node.ServedView(), nil
 	}
-	return s.optional.StoreView(ctx)
+	return s.node.StoreView(ctx)
 }
 
 // ethernet is the hardware type of a MAC address.

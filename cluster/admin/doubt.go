@@ -9,7 +9,6 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/internal/shell"
 	"github.com/leasehold/leasehold/internal/wording"
@@ -23,20 +22,18 @@ func instant(t binding.Time) string { return time.UnixMilli(int64(t)).UTC().Form
 
 // addDoubt describes for operators how complete each source is. The sources must have their agents' reports.
 func (s *Service) addDoubt(out *adminv1.SourcesResponse, states []fsm.SourceState) {
-	v, now := s.optional.ServedView(), s.servedTime()
+	v, now := s.node.ServedView(), s.servedTime()
 	defer v.Release()
-	if v.TakesProofs() {
-		out.GraceMs = new(uint64(v.Grace().Milliseconds()))
-	}
+	out.GraceMs = new(uint64(v.Grace().Milliseconds()))
 	overlaps := v.PoolOverlaps()
 	for _, x := range states {
 		p := out.Sources[slices.IndexFunc(out.Sources, func(p *adminv1.Source) bool { return p.GetName() == x.Name })]
 		for _, o := range overlaps[x.Name] {
 			p.Overlaps = append(p.Overlaps, &adminv1.PoolOverlap{Source: o.Source, Pool: o.Pool.String()})
 		}
-		status, proves := v.Completeness(x.Name)
+		status, known := v.Completeness(x.Name)
 		var since binding.Time
-		if proves {
+		if known {
 			p.CompleteMs, p.Overdue, p.OverdueUntilMs, p.ProofLimit = int64(status.Complete), status.Overdue, int64(status.OverdueUntil), proofLimit(&status, p)
 			addServers(p, &status, now)
 			p.Incomplete, since = incomplete(&x, &status, p, now)
@@ -44,8 +41,6 @@ func (s *Service) addDoubt(out *adminv1.SourcesResponse, states []fsm.SourceStat
 				p.OverdueElsewhere = status.OverdueElsewhere
 			}
 			p.Unwatched, p.Stale, p.Deleted = unwatched(status.Agents), staleLeases(status.Agents), s.deletedLeases(x.Name, status.Agents)
-		} else if p.Ipv4 {
-			p.Incomplete, since = unvouched(&x, now)
 		}
 		if since != 0 && (out.GetAgentsMissing() != "" || s.isStale()) { // the agent may run, and feed the other nodes
 			p.Incomplete = "this node has no news of its agents since " + instant(since) +
@@ -63,20 +58,6 @@ func mayHaveLost(x *fsm.SourceState) string {
 	return fmt.Sprintf("its server may have lost leases that no agent had read; these can last until %s. "+
 		"Restore its data, or wait. Only if it has lost none, end the doubt and all missing leases with: %s",
 		instant(x.LostUntil), forgetMissing(x.Name))
-}
-
-// unvouched is incomplete for an IPv4 source at format level 9.
-func unvouched(x *fsm.SourceState, now binding.Time) (why string, since binding.Time) {
-	switch {
-	case x.LastResync == 0:
-		return noList, 0
-	case now >= x.Vouched:
-		since := max(x.Vouched, x.LastResync)
-		return "no agent has been up to date since " + instant(since), since
-	case now < x.LostUntil:
-		return mayHaveLost(x), 0
-	}
-	return "", 0
 }
 
 // incomplete returns why the source's server may have leases that the cluster lacks, with the cure; "" if it has none. If an agent is late,
@@ -99,9 +80,6 @@ func incomplete(x *fsm.SourceState, status *proof.Status, p *adminv1.Source, now
 	}
 	for _, a := range status.Agents {
 		since := cmp.Or(a.Complete, x.LastResync, x.LastBatch)
-		if status.Complete == 0 && x.Vouched <= now.Add(store.VouchFor) { // the format level was just raised, and the first proof is still to come
-			since = max(since, min(x.Vouched, now))
-		}
 		if !slices.Contains(status.Waits, a.Agent) || now.Sub(since) < lateAfter || a.Polls && reports(p, a.Agent) {
 			continue
 		}
@@ -170,7 +148,7 @@ func (s *Service) deletedLeases(source string, agents []proof.Agent) string {
 	if len(agents) < 2 {
 		return ""
 	}
-	counts := s.optional.Deletions(source)
+	counts := s.sources.Deletions(source)
 	var texts []string
 	for _, a := range agents {
 		if n := counts[a.Agent]; n > 0 {

@@ -34,11 +34,7 @@ func (s *Service) forget(ctx context.Context, r *adminv1.ForgetRequest) (*adminv
 	if !known {
 		return nil, status.Errorf(codes.NotFound, "no source called %q has sent anything. If `leasehold sources` shows it, it disappears ten minutes after its agent has stopped", name)
 	}
-	allows := s.optional.allows()
-	if !allows.ResyncsPerSession {
-		return nil, status.Errorf(codes.FailedPrecondition, "the cluster's format level is below %d: not all nodes run this version yet", fsm.StatementLevel)
-	}
-	what, err := s.selection(r, allows)
+	what, err := s.selection(r)
 	if err != nil {
 		return nil, err
 	}
@@ -48,22 +44,18 @@ func (s *Service) forget(ctx context.Context, r *adminv1.ForgetRequest) (*adminv
 	if agent := s.feeding(name, what); agent != "" {
 		return nil, status.Errorf(codes.FailedPrecondition, "agent %s feeds source %s: stop it first, or its leases come back", agent, name)
 	}
-	if !allows.SecondClaim && len(s.sources.Sources()) > 1 {
-		return nil, status.Errorf(codes.FailedPrecondition, "the cluster's format level is below %d, so leases would end that other sources still have: "+
-			"upgrade all nodes first", fsm.PassLevel)
-	}
 	if other := s.arriving(name); other != "" {
 		return nil, status.Errorf(codes.FailedPrecondition, "source %s is still sending its leases for the first time, and may have some of these too: "+
 			"try again when `leasehold sources` shows its full statement", other)
 	}
-	if s.optional.AwaitsNews() {
+	if s.node.AwaitsNews() {
 		return nil, status.Error(codes.Unavailable, "the new leader does not end leases yet: try again in a few minutes")
 	}
 	entry, err := fsm.AppendForget(nil, name, what)
 	if err != nil {
 		return nil, err
 	}
-	after, passedBefore, conflicts := before, s.optional.Passed(name), s.sources.Conflicts()
+	after, passedBefore, conflicts := before, s.sources.Passed(name), s.sources.Conflicts()
 	for {
 		if err := s.propose(ctx, entry); err != nil {
 			return nil, fmt.Errorf("forget leases of source %s: %w", name, err)
@@ -74,12 +66,12 @@ func (s *Service) forget(ctx context.Context, r *adminv1.ForgetRequest) (*adminv
 		entry = fsm.AppendTick(nil, forgetStep)
 		ctx = context.WithoutCancel(ctx) // the leases end even if the caller has gone, so the agents must be asked as well
 	}
-	s.optional.RequestResync(losersAgainst(name, conflicts)...)
+	s.reports.RequestResync(losersAgainst(name, conflicts)...)
 	// Otherwise the problems of a removed agent would be shown for ten more minutes. With Missing, the agents still feed the source.
 	if !what.Missing {
-		s.optional.Forgot(name, what.Agent)
+		s.reports.Forgot(name, what.Agent)
 	}
-	all := s.optional.Passed(name)
+	all := s.sources.Passed(name)
 	passed := all.Sources + all.Agents - passedBefore.Sources - passedBefore.Agents
 	ended := before.Bindings - min(before.Bindings, after.Bindings+all.Sources-passedBefore.Sources)
 	s.log.Info("forgot leases of a source, as requested", "source", name, "agent", what.Agent, "missing", what.Missing, "ended", ended, "passed", passed)
@@ -98,7 +90,7 @@ func losersAgainst(name string, conflicts store.Conflicts) []string {
 }
 
 func (s *Service) propose(ctx context.Context, entry []byte) error {
-	pending, err := s.optional.Propose(ctx, entry)
+	pending, err := s.node.Propose(ctx, entry)
 	if err == nil {
 		_, err = pending.Wait(ctx)
 	}
@@ -128,7 +120,7 @@ func (s *Service) arriving(except string) string {
 // feeding returns a connected agent that would send the forgotten leases again, or "" if there is none. No agent sends missing leases, so it
 // returns "" if what.Missing is set.
 func (s *Service) feeding(source string, what store.Forget) string {
-	if s.reports == nil || what.Missing {
+	if what.Missing {
 		return ""
 	}
 	for _, r := range s.reports.Reports() {

@@ -25,10 +25,7 @@ func (s *Service) SetGrace(ctx context.Context, r *adminv1.SetGraceRequest) (*ad
 }
 
 func (s *Service) setGrace(ctx context.Context, grace time.Duration) error {
-	if !s.optional.allows().Proofs {
-		return status.Errorf(codes.FailedPrecondition, "the cluster's format level is below %d: not all nodes run this version yet", fsm.ProofLevel)
-	}
-	if grace == store.EndlessGrace && !s.optional.allows().EndlessGrace {
+	if grace == store.EndlessGrace && !fsm.SwitchesAt(s.sources.Level()).EndlessGrace {
 		return status.Error(codes.FailedPrecondition, "the cluster's format level has no unlimited grace time: not all nodes run this version yet")
 	}
 	entry, err := fsm.AppendGrace(nil, grace)

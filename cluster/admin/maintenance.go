@@ -19,8 +19,8 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// selection checks a request, and returns it in the form that the log has at this format level.
-func (s *Service) selection(r *adminv1.ForgetRequest, allows fsm.Switches) (store.Forget, error) {
+// selection checks a request, and returns it in the form that the log has.
+func (s *Service) selection(r *adminv1.ForgetRequest) (store.Forget, error) {
 	v := s.node.StaleView()
 	defer v.Release()
 	state, _ := v.Completeness(r.GetSource())
@@ -31,17 +31,13 @@ func (s *Service) selection(r *adminv1.ForgetRequest, allows fsm.Switches) (stor
 	case absence && !what.Keep:
 		return what, status.Error(codes.InvalidArgument, "absence needs keep_leases")
 	case !what.Keep:
-	case !allows.Proofs:
-		return what, status.Errorf(codes.FailedPrecondition, "the cluster's format level is below %d, so it waits for no agent", fsm.ProofLevel)
 	case name == "" && !absence:
 		return what, status.Error(codes.InvalidArgument, "to keep the leases, name an agent and nothing else")
-	case name == "" && !allows.ClaimsPerServer:
-		return what, status.Errorf(codes.FailedPrecondition, "the cluster's format level is below %d: name the server, or upgrade all nodes first", fsm.PairLevel)
 	case name == "" && maintenance && len(state.Agents) != 1:
 		return what, status.Errorf(codes.FailedPrecondition, "source %s is no pair with only one agent: name one of its servers (%s)", r.GetSource(), listAgents(state.Agents))
 	case name != "" && absence && !known:
 		return what, status.Errorf(codes.NotFound, "source %s has no server called %q; it has %s", r.GetSource(), name, listAgents(state.Agents))
-	case maintenance && allows.ClaimsPerServer:
+	case maintenance:
 		what.Keep, what.Maintenance = false, true
 	}
 	return what, nil
@@ -84,7 +80,7 @@ func (s *Service) stopCounting(ctx context.Context, source string, what store.Fo
 	if err != nil {
 		return fmt.Errorf("stop counting a server of source %s: %w", source, err)
 	}
-	s.optional.Forgot(source, what.Agent)
+	s.reports.Forgot(source, what.Agent)
 	s.log.Info("stopped counting a server, as requested", "source", source, "agent", what.Agent, "maintenance", what.Maintenance)
 	return nil
 }

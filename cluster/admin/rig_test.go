@@ -38,7 +38,7 @@ type group struct {
 
 func newGroup(t testing.TB, voters int) *group {
 	t.Helper()
-	g := &group{t: t, conns: rpc.NewPool(), registry: prometheus.NewRegistry()}
+	g := &group{t: t, conns: rpc.NewPool(nil), registry: prometheus.NewRegistry()}
 	listeners := make([]net.Listener, voters)
 	pools := make([]*rpc.Pool, voters)
 	for i := range listeners {
@@ -46,7 +46,7 @@ func newGroup(t testing.TB, voters int) *group {
 		if err != nil {
 			t.Fatalf("listen: %v", err)
 		}
-		listeners[i], pools[i] = l, rpc.NewPool()
+		listeners[i], pools[i] = l, rpc.NewPool(nil)
 		g.addresses = append(g.addresses, l.Addr().String())
 	}
 	closePools := func() {
@@ -87,7 +87,7 @@ func (g *group) serve(i int, l net.Listener, pool *rpc.Pool) {
 	if i == 0 {
 		metrics = rpc.NewMetrics(g.registry)
 	}
-	m, server := g.Member(i), rpc.NewServer(nil, metrics)
+	m, server := g.Member(i), rpc.NewServer(nil, metrics, nil, nil)
 	feeds := ingest.New(m.Node(), m.FSM(), pool, nil, nil)
 	ingestv1.RegisterIngestServer(server, feeds)
 	s := New(m.Node(), m.FSM(), feeds, rpc.NewPeers(pool), pool, nil)

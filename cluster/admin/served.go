@@ -9,7 +9,7 @@ import (
 
 // served returns the sources and the time of the state from which relays get answers.
 func (s *Service) served() (Sources, binding.Time) {
-	if m, now := s.optional.Replayed(); m != nil {
+	if m, now := s.node.Replayed(); m != nil {
 		return m, now
 	}
 	return s.sources, s.node.Now()
@@ -22,4 +22,4 @@ func (s *Service) servedTime() binding.Time {
 }
 
 // isStale reports whether the node cannot prove that it is up to date.
-func (s *Service) isStale() bool { return s.optional.PartialStatus() != partial.Status{} }
+func (s *Service) isStale() bool { return s.node.PartialStatus() != partial.Status{} }

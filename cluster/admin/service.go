@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/partial"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -35,8 +36,16 @@ type Node interface {
 	Join(ctx context.Context, r cluster.JoinRequest) (clusterID string, err error)
 	Remove(ctx context.Context, idOrName string) error
 	TransferLeadership(ctx context.Context, idOrName string) (cluster.Member, error)
-	// View returns a view that includes every log entry that was committed before the call.
-	View(ctx context.Context) (binding.View, error)
+	Propose(ctx context.Context, entry []byte) (*cluster.Pending, error)
+	Founding() (cluster.Founding, bool)
+	OtherClusters() []cluster.OtherCluster
+	AwaitsNews() bool
+	PartialStatus() partial.Status
+	Replayed() (*fsm.FSM, binding.Time)
+	// StoreView returns a view that includes every log entry that was committed before the call.
+	StoreView(ctx context.Context) (*store.View, error)
+	// ServedView returns the state from which relays get their answers.
+	ServedView() *store.View
 	// StaleView returns this node's current state, without asking the leader.
 	StaleView() *store.View
 	// Snapshot takes a snapshot and returns a reader for it: see cluster.Node.Snapshot.
@@ -49,6 +58,9 @@ type Sources interface {
 	Sources() []fsm.SourceState
 	// Conflicts returns the bindings about which sources disagree, as this node has recorded them.
 	Conflicts() store.Conflicts
+	Level() uint32
+	Passed(source string) store.Passed
+	Deletions(source string) map[string]int
 }
 
 // Dialer provides gRPC connections to other nodes. *rpc.Pool implements it.
@@ -62,28 +74,26 @@ type Service struct {
 	adminv1.UnimplementedAdminServer
 	adminv1.UnimplementedSourcesServer
 	adminv1.UnimplementedGraceServer
-	node     Node
-	sources  Sources
-	reports  Reports
-	optional optional
-	peers    cluster.Peers
-	dialer   Dialer
-	log      *slog.Logger
-	hold     time.Duration // how long a call waits for a leader: leaderHold
-	stall    time.Duration // how long the client of a stream may read nothing: listStall
+	node    Node
+	sources Sources
+	reports Reports
+	peers   cluster.Peers
+	dialer  Dialer
+	log     *slog.Logger
+	hold    time.Duration // how long a call waits for a leader: leaderHold
+	stall   time.Duration // how long the client of a stream may read nothing: listStall
 
 	findRelay FindRelayLeases // nil: no relay has a name
 
 	led atomic.Pointer[time.Time] // when this node last began to lead; nil: not known
 }
 
-// New returns an admin service for the node. If reports is nil, no agent reports are listed. If log is nil, nothing is logged.
+// New returns an admin service for the node. If log is nil, nothing is logged.
 func New(node Node, sources Sources, reports Reports, peers cluster.Peers, dialer Dialer, log *slog.Logger) *Service {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &Service{node: node, sources: sources, reports: reports, optional: findOptional(node, sources, reports),
-		peers: peers, dialer: dialer, log: log, hold: leaderHold, stall: listStall}
+	return &Service{node: node, sources: sources, reports: reports, peers: peers, dialer: dialer, log: log, hold: leaderHold, stall: listStall}
 }
 
 // leaderHold is how long a call waits for a leader: long enough for an election.

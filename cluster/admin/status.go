@@ -69,7 +69,7 @@ func (s *Service) describeAll(ctx context.Context, members []cluster.Member, has
 
 // founding returns the nodes that this node is waiting for, or nil once it is in a cluster.
 func (s *Service) founding(ctx context.Context) *adminv1.Founding {
-	f, waits := s.optional.Founding()
+	f, waits := s.node.Founding()
 	if !waits {
 		return nil
 	}
@@ -151,7 +151,7 @@ func (s *Service) ask(ctx context.Context, m cluster.Member, hash bool) (cluster
 // otherClusters lists nodes of other clusters that are in this cluster's gossip, where they should not be.
 func (s *Service) otherClusters() []*adminv1.OtherCluster {
 	var out []*adminv1.OtherCluster
-	for _, c := range s.optional.OtherClusters() {
+	for _, c := range s.node.OtherClusters() {
 		out = append(out, &adminv1.OtherCluster{ClusterId: c.ID, Nodes: toMembers(c.Nodes)})
 	}
 	return out

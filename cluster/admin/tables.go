@@ -11,7 +11,7 @@ import (
 // catchUp waits until this node has everything that was acknowledged before the call. If it cannot, the
 // list shows what this node has: operators need lists most when something is wrong.
 func (s *Service) catchUp(ctx context.Context) {
-	v, err := s.node.View(ctx)
+	v, err := s.node.StoreView(ctx)
 	if err != nil {
 		s.log.Debug("cannot get the newest state; listing what this node has", "error", err)
 		return
@@ -52,7 +52,7 @@ func (s *Service) listSources(ctx context.Context, forwarded bool) *adminv1.Sour
 // Links lists all links with their prefixes, relays, pools and numbers of clients.
 func (s *Service) Links(ctx context.Context, _ *adminv1.LinksRequest) (*adminv1.LinksResponse, error) {
 	s.catchUp(ctx)
-	view := s.optional.ServedView()
+	view := s.node.ServedView()
 	defer view.Release()
 	links := view.Links()
 	out := &adminv1.LinksResponse{}

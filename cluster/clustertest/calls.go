@@ -13,7 +13,7 @@ type calls struct {
 	from    int
 }
 
-var _ cluster.WitnessPeers = (*calls)(nil)
+var _ cluster.Peers = (*calls)(nil)
 
 // call runs do on the node at addr. The request and the reply are both subject to the injected faults.
 func call[T any](ctx context.Context, c *calls, addr string, kind Kind, do func(*cluster.Node) (T, error)) (T, error) {
@@ -39,15 +39,10 @@ func call[T any](ctx context.Context, c *calls, addr string, kind Kind, do func(
 	return v, err
 }
 
-// ReadIndex asks the leader of the test cluster for a read index.
-func (c *calls) ReadIndex(ctx context.Context, addr, clusterID string) (cluster.ReadIndex, error) {
-	return call(ctx, c, addr, ReadIndex, func(n *cluster.Node) (cluster.ReadIndex, error) { return n.ServeReadIndex(ctx, clusterID) })
-}
-
-// ReadIndexFor asks the leader for a read index. If proven is false, the requesting node must confirm the term.
-func (c *calls) ReadIndexFor(ctx context.Context, addr, clusterID string, by cluster.Reader) (ri cluster.ReadIndex, proven bool, err error) {
+// ReadIndex asks the leader for a read index. If proven is false, the requesting node must confirm the term.
+func (c *calls) ReadIndex(ctx context.Context, addr, clusterID string, by cluster.Reader) (ri cluster.ReadIndex, proven bool, err error) {
 	ri, err = call(ctx, c, addr, ReadIndex, func(n *cluster.Node) (ri cluster.ReadIndex, err error) {
-		ri, proven, err = n.ServeReadIndexFor(ctx, clusterID, by)
+		ri, proven, err = n.ServeReadIndex(ctx, clusterID, by)
 		return ri, err
 	})
 	return ri, proven, err

@@ -7,9 +7,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
-
-	"github.com/leasehold/leasehold/cluster"
-	"github.com/leasehold/leasehold/internal/notfresh"
 )
 
 // Dialer provides gRPC connections to other nodes. *rpc.Pool implements it.
@@ -43,19 +40,4 @@ func Call[T any](ctx context.Context, n Node, dialer Dialer, forwarded bool, hol
 		return none, status.FromProto(p).Err()
 	}
 	return out, nil
-}
-
-// RequireCaughtUp returns an error that wraps cluster.ErrNotFresh if n has never been ready and is not the leader.
-//
-// Deprecated: no call needs it. The leader checks the certificate of a forwarded call: see access.CheckRevoked.
-func RequireCaughtUp(n *cluster.Node) error {
-	select {
-	case <-n.Ready():
-		return nil
-	default:
-		if n.IsLeader() { // it has the whole log
-			return nil
-		}
-		return notfresh.With(notfresh.Starting, fmt.Errorf("%w: the node is still starting", cluster.ErrNotFresh))
-	}
 }

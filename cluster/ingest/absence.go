@@ -49,7 +49,6 @@ func instant(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 func (s *Service) FollowAgents(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(func() { s.vouch(ctx) })
 	running.Go(func() { s.keepComplete(ctx) })
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
@@ -66,11 +65,11 @@ func (s *Service) FollowAgents(ctx context.Context) {
 // abandoned returns the sources that had agents, of which none is connected, with the names of these agents; nil if this node
 // does not lead.
 func (s *Service) abandoned() map[string][]string {
-	if leader, known := forward.Leader(s.node); !s.seesStore || !known || leader != "" {
+	if leader, known := forward.Leader(s.node); !known || leader != "" {
 		return nil
 	}
 	out := map[string][]string{}
-	v := s.view()
+	v := s.sessions.View()
 	defer v.Release()
 	for _, x := range s.sessions.Sources() {
 		// Commands, and perhaps other feeders, connect only briefly. Some send resyncs as agents do, but their epochs show that they are not
@@ -90,7 +89,7 @@ func (s *Service) abandoned() map[string][]string {
 
 // countsAgent reports whether a source has an agent that is not retired, also one that is away or in maintenance.
 func (s *Service) countsAgent(source string) bool {
-	v := s.view()
+	v := s.sessions.View()
 	defer v.Release()
 	status, _ := v.Completeness(source)
 	return s.local.hasAgent(source) || slices.ContainsFunc(status.Agents, func(a proof.Agent) bool { return a.Runs })

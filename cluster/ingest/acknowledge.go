@@ -100,9 +100,6 @@ func (l *localSession) recordResult(ctx context.Context, f pendingBatch) error {
 		return fmt.Errorf("batch %d: %w", f.sequence, l.unknown())
 	case result.Expected != 0:
 		return l.rewind(result.Expected)
-	case result.Void:
-		return status.Errorf(codes.FailedPrecondition, "batch %d: this resync has removed nothing, because the cluster's format level was raised meanwhile: "+
-			"the source sends all its leases again", f.sequence)
 	}
 	l.rewound = false
 	l.progress.applied(f.sequence, f.recent)

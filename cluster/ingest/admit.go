@@ -26,7 +26,7 @@ func (l *localSession) proposeBatch(ctx context.Context, a arrival) (pending *cl
 	}
 	changes := countChanges(a.batch)
 	backlog := (l.resyncing && changes > fewChanges) || l.taken.Load() > l.limit/2
-	proposed, err := l.service.admit(ctx, changes, backlog)
+	proposed, err := l.service.node.Admit(ctx, changes, backlog)
 	if err != nil {
 		return nil, fmt.Errorf("propose batch %d: %w", a.sequence, err)
 	}
@@ -63,7 +63,7 @@ func (l *localSession) reassure() {
 		return
 	}
 	before := l.seenEntry
-	l.seenEntry = l.service.lastEntry()
+	l.seenEntry = l.service.sessions.Clock()
 	if l.waited && l.taken.Load() > 0 && l.seenEntry > before {
 		l.ack = &ingestv1.Ack{Sequence: l.ackedSequence, Index: l.ackedIndex, Counts: &ingestv1.Counts{}}
 	}

@@ -18,7 +18,7 @@ func TestResyncWaitsForAMajority(t *testing.T) {
 	slowtest.Skip(t)
 	var gates [3]atomic.Pointer[gated]
 	c := clustertest.New(t, clustertest.Options{Config: clustertest.SlowElections, Machine: func(m *clustertest.Member, sm *fsm.FSM) cluster.StateMachine {
-		gates[m.Index].Store(newGated(sm, fsm.MaxLevel))
+		gates[m.Index].Store(newGated(sm))
 		return gates[m.Index].Load()
 	}})
 	leader := c.Leader()

@@ -21,7 +21,7 @@ func BenchmarkFeed(b *testing.B) {
 			n := newLone(b)
 			addr := serve(b, New(n, n.state, nil, nil, nil))
 			if through == "follower" {
-				pool := rpc.NewPool()
+				pool := rpc.NewPool(nil)
 				b.Cleanup(func() { pool.Close() })
 				addr = serve(b, New(newFollower(addr), fsm.New(fsm.Config{}), pool, nil, nil))
 			}

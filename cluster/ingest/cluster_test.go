@@ -48,14 +48,14 @@ func newTrio(t testing.TB, config func(int, *cluster.Config)) *trio {
 		Config: config, GRPC: func(i int) string { return c.addresses[i] },
 		Wall: func(int) time.Time { return time.Now().Add(time.Duration(c.off.Load())) },
 		Deps: func(m *clustertest.Member, d *cluster.Deps) {
-			d.Feeds = func(source string) (connected, current bool) {
+			d.Feeders = func(source string, awaitsAgents bool) (connected, current bool) {
 				c.mu.Lock()
 				s := c.services[m.Index]
 				c.mu.Unlock()
 				if s == nil {
 					return false, false
 				}
-				return s.Feeds(source)
+				return s.Feeders(source, awaitsAgents)
 			}
 		},
 	})
@@ -83,7 +83,7 @@ func listen(t testing.TB, addr string) (l net.Listener) {
 
 // serve serves the ingest of node i.
 func (c *trio) serve(i int, l net.Listener) {
-	m, pool, server := c.Member(i), rpc.NewPool(), rpc.NewServer(nil, nil)
+	m, pool, server := c.Member(i), rpc.NewPool(nil), rpc.NewServer(nil, nil, nil, nil)
 	s := New(m.Node(), m.FSM(), pool, nil, nil)
 	ingestv1.RegisterIngestServer(server, s)
 	ingestv1.RegisterProofsServer(server, s)

@@ -161,12 +161,21 @@ func TestBatchSizeIsChecked(t *testing.T) {
 	}
 }
 
+// newMachine returns an empty state machine that has applied entry 1, which raises its level.
+func newMachine(t *testing.T) *fsm.FSM {
+	f := fsm.New(fsm.Config{Halt: func(err error) { t.Fatalf("the entry cannot be applied: %v", err) }})
+	level := fsm.AppendLevel(nil, fsm.MaxLevel)
+	fsm.Seal(level, 1)
+	f.Apply(&raft.Log{Index: 1, Data: level})
+	return f
+}
+
 // applied applies an entry at the clock to an empty state machine and gives the only binding that results.
 func applied(t *testing.T, entry []byte, clock binding.Time) (binding.Entry, fsm.Result) {
 	t.Helper()
-	f := fsm.New(fsm.Config{})
+	f := newMachine(t)
 	fsm.Seal(entry, clock)
-	r, ok := f.Apply(&raft.Log{Index: 1, Data: entry}).(fsm.Result)
+	r, ok := f.Apply(&raft.Log{Index: 2, Data: entry}).(fsm.Result)
 	if !ok || r.Err != nil {
 		t.Fatalf("result %+v", r)
 	}
@@ -205,21 +214,6 @@ func TestLeaseArrivesWhole(t *testing.T) {
 	}
 	if n != 1 {
 		t.Errorf("%d relay levels, want 1", n)
-	}
-}
-
-// TestPoolsWaitForTheLevel holds what older nodes have to read to what they know.
-func TestPoolsWaitForTheLevel(t *testing.T) {
-	plain := &ingestv1.Link{Label: "a", Prefixes: []string{"2001:db8::/64"}}
-	pooled := &ingestv1.Link{Label: "a", Prefixes: plain.Prefixes, Pools: []string{"2001:db8:8000::/40"}, Complete: true}
-	written := func(l *ingestv1.Link, pools bool) string {
-		c := converter{pools: pools}
-		entry, err := c.entry(session(), encoded([]*ingestv1.Change{linked(l)}), 0)
-		errtest.Must(t, err)
-		return string(entry)
-	}
-	if written(pooled, false) != written(plain, true) || written(pooled, true) == written(plain, true) {
-		t.Error("pools are written before nodes read them, or never")
 	}
 }
 
@@ -355,8 +349,8 @@ func FuzzConvert(f *testing.F) {
 			return
 		}
 		fsm.Seal(entry, 1e12)
-		m := fsm.New(fsm.Config{Halt: func(err error) { t.Fatalf("accepted entry cannot be applied: %v", err) }})
-		m.Apply(&raft.Log{Index: 1, Data: entry})
+		m := newMachine(t)
+		m.Apply(&raft.Log{Index: 2, Data: entry})
 	})
 }
 

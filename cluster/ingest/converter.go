@@ -37,10 +37,6 @@ type converter struct {
 	octets  []byte // the chains and link names of a batch
 	scratch []byte // the entry while it is written
 	packed  []byte // the same, packed
-	pools   bool   // whether links are stored with their pools: see fsm.FSM.TakesPools
-	details bool   // whether links are stored with their titles, shared networks and address pools
-	packs   bool   // whether entries are packed: see fsm.PackedLevel
-	endIDs  bool   // whether ends are stored with their client-ids
 
 	now binding.Time // cluster time, if the batch follows a whole list of its server's leases; else 0
 
@@ -83,9 +79,6 @@ func (c *converter) entry(s fsm.Session, in []byte, held int64) ([]byte, error) 
 	c.scratch, err = fsm.AppendChanges(c.scratch[:0], s, c.changes)
 	if err != nil {
 		return nil, c.findInvalidChange(err)
-	}
-	if !c.packs {
-		return bytes.Clone(c.scratch), nil
 	}
 	c.packed = fsm.AppendPacked(c.packed[:0], c.scratch)
 	return bytes.Clone(c.packed), nil
@@ -137,12 +130,6 @@ func (c *converter) change(x *ingestv1.Change, held int64) (fsm.Change, *changeE
 		return c.end4(x.End4, held)
 	case *ingestv1.Change_DefineLink:
 		l, bad := defineLink(x.DefineLink)
-		if l != nil && !c.details {
-			l.Title, l.SharedNetwork, l.AddressPools = "", "", nil
-		}
-		if l != nil && !c.pools {
-			l.Pools, l.Complete = nil, false
-		}
 		return fsm.Change{Change: binding.Change{Event: binding.DefineLink, Link: l}}, bad
 	case *ingestv1.Change_RemoveLink:
 		return fsm.Change{Change: binding.Change{Event: binding.RemoveLink, Link: &binding.Link{Label: x.RemoveLink}}}, nil

@@ -13,7 +13,7 @@ import (
 )
 
 // After an outage the leader waits until the agents have reported which leases were renewed meanwhile (cluster.Deps.Feeders). An agent
-// proves that by a look. Of one that answers no Look, or below format level 10, the leader assumes it when the agent has sent nothing for
+// proves that by a look. Of one that answers no Look, the leader assumes it when the agent has sent nothing for
 // quietTime, or when its newest change happened less than recentChange ago: a busy server always has something to send.
 //
 // Some agents only send a full list of all leases from time to time. Such an agent may have waited for the cluster in the middle of a list.
@@ -161,17 +161,12 @@ func (s *localSessions) has(source string) bool {
 	return len(s.all[source]) > 0
 }
 
-// Feeds implements cluster.Deps.Feeds on the leader. The result "connected" is true if an agent of the source has a session. The result
+// Feeders implements cluster.Deps.Feeders on the leader. The result "connected" is true if an agent of the source has a session. The result
 // "current" is true if, in addition, all connected agents have sent all changes that they know of. The agent of a server in maintenance
-// does not count. Nor does one that cannot read its server, once the wait below is over.
+// does not count. Nor does one that cannot read its server, unless awaitsAgents.
 //
-// After an outage, the leader waits for agents to connect. During this wait, the result "current" is false until all known agents of the
-// source have a session. The reason is that only one DHCP server of a pair may know of a renewal.
-func (s *Service) Feeds(source string) (connected, current bool) {
-	return s.Feeders(source, s.awaitsAgents())
-}
-
-// Feeders implements cluster.Deps.Feeders. It is like Feeds, but is told whether the leader still waits for agents to connect.
+// awaitsAgents says that the leader still waits for agents to connect, after an outage. Then "current" is false until all known agents of
+// the source have a session. The reason is that only one DHCP server of a pair may know of a renewal.
 func (s *Service) Feeders(source string, awaitsAgents bool) (connected, current bool) {
 	s.local.mu.Lock()
 	defer s.local.mu.Unlock()
@@ -192,7 +187,7 @@ func (s *Service) Feeders(source string, awaitsAgents bool) (connected, current 
 
 // hasReported reports whether the feeder of a session has sent all changes that it knows of.
 func (s *Service) hasReported(l *localSession) bool {
-	if l.looks.takes && s.allows().Proofs && ingestv1.OfAgent(l.session.Epoch) {
+	if l.looks.takes && ingestv1.OfAgent(l.session.Epoch) {
 		return l.looks.proven().Complete >= l.since
 	}
 	return l.progress.current(time.Now()) && !s.stating(l.session)
@@ -200,7 +195,7 @@ func (s *Service) hasReported(l *localSession) bool {
 
 // isInMaintenance reports whether an operator has said that the server of a session's agent does not count.
 func (s *Service) isInMaintenance(l *localSession) bool {
-	v := s.view()
+	v := s.sessions.View()
 	defer v.Release()
 	status, _ := v.Completeness(l.session.Source)
 	return slices.ContainsFunc(status.Agents, func(a proof.Agent) bool { return a.Maintenance != 0 && a.Agent == l.agent() })
@@ -212,20 +207,20 @@ func (s *Service) complete(source string) bool {
 	for l := range s.local.all[source] {
 		here[l.agent()] = true
 	}
-	v := s.view()
+	v := s.sessions.View()
 	defer v.Release()
 	return !slices.ContainsFunc(v.Agents(source), func(agent string) bool { return !here[agent] })
 }
 
 // stating reports whether the feeder is in the middle of a resync. A resync whose agent died before its end does not count.
 func (s *Service) stating(session fsm.Session) bool {
-	v := s.view()
+	v := s.sessions.View()
 	defer v.Release()
 	return v.Stating(session.Source, session.Epoch, openLong)
 }
 
 // fedLately reports whether the cluster took a batch of the source less than s.gap ago, by cluster time.
 func (s *Service) fedLately(source string) bool {
-	last := s.lastEntry()
+	last := s.sessions.Clock()
 	return last != 0 && last.Sub(s.source(source).LastBatch) < s.gap
 }

@@ -1,11 +1,9 @@
 package ingest
 
 import (
-	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 	"github.com/leasehold/leasehold/internal/test/waittest"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -20,7 +18,7 @@ func TestFeederHasReportedEverything(t *testing.T) {
 	want := func(what string, connected, current bool) {
 		t.Helper()
 		waittest.Until(t, what, func() bool {
-			a, b := s.Feeds("kea")
+			a, b := s.Feeders("kea", false)
 			return a == connected && b == current
 		})
 	}
@@ -32,13 +30,13 @@ func TestFeederHasReportedEverything(t *testing.T) {
 	old.AgeMs, recent.AgeMs = time.Hour.Milliseconds(), 0
 	f.changes(1, upsert(recent))
 	f.acked(1)
-	if _, current := s.Feeds("kea"); current {
+	if _, current := s.Feeders("kea", false); current {
 		t.Error("a feeder counts as current before its statement, because a client has just renewed")
 	}
 	f.batch(&ingestv1.Batch{Sequence: 2, Content: &ingestv1.Batch_ResyncBegin{ResyncBegin: &ingestv1.ResyncBegin{}}})
 	f.changes(3, upsert(recent))
 	f.acked(3)
-	if _, current := s.Feeds("kea"); current {
+	if _, current := s.Feeders("kea", false); current {
 		t.Error("a feeder counts as current in the middle of its statement")
 	}
 	f.batch(&ingestv1.Batch{Sequence: 4, Content: &ingestv1.Batch_ResyncEnd{ResyncEnd: &ingestv1.ResyncEnd{}}})
@@ -46,12 +44,12 @@ func TestFeederHasReportedEverything(t *testing.T) {
 	sent := time.Now()
 	f.changes(5, upsert(old))
 	f.acked(5)
-	if _, current := s.Feeds("kea"); current && time.Since(sent) < quietTime {
+	if _, current := s.Feeders("kea", false); current && time.Since(sent) < quietTime {
 		t.Error("a feeder counts as current that has just told of an old transaction")
 	}
 	f.changes(6, upsert(recent))
 	f.acked(6)
-	if _, current := s.Feeds("kea"); !current {
+	if _, current := s.Feeders("kea", false); !current {
 		t.Error("a feeder does not count as current that tells of what happens now")
 	}
 	f.changes(7, upsert(old))
@@ -66,7 +64,6 @@ func TestFeederHasReportedEverything(t *testing.T) {
 // TestSuccessorHasReportedEverything: an agent dies in the middle of its full statement. That does not count for the agent in its place, whatever its name.
 func TestSuccessorHasReportedEverything(t *testing.T) {
 	n := newLone(t)
-	waittest.Until(t, "full statements are of sessions", func() bool { return n.state.Level() >= fsm.StatementLevel })
 	s := New(n, n.state, nil, nil, nil)
 	addr := serve(t, s)
 	for epoch, instance := range []string{"host-a", "host-b"} {
@@ -78,18 +75,18 @@ func TestSuccessorHasReportedEverything(t *testing.T) {
 		recent.AgeMs = 0
 		f.changes(2, upsert(recent))
 		f.acked(2)
-		if _, current := s.Feeds("kea"); current {
+		if _, current := s.Feeders("kea", false); current {
 			t.Errorf("%s counts as current in the middle of its statement", instance)
 		}
 		if epoch == 0 {
 			f.hangUp()
-			waittest.Until(t, "the first agent has gone", func() bool { connected, _ := s.Feeds("kea"); return !connected })
+			waittest.Until(t, "the first agent has gone", func() bool { connected, _ := s.Feeders("kea", false); return !connected })
 			continue
 		}
 		f.batch(&ingestv1.Batch{Sequence: 3, Content: &ingestv1.Batch_ResyncEnd{ResyncEnd: &ingestv1.ResyncEnd{}}})
 		f.acked(3)
 	}
-	if _, current := s.Feeds("kea"); !current {
+	if _, current := s.Feeders("kea", false); !current {
 		t.Error("the second agent does not count as current after its statement")
 	}
 }
@@ -97,7 +94,6 @@ func TestSuccessorHasReportedEverything(t *testing.T) {
 // TestLeaseThatRanOutByTheServersClock: somebody may have set that clock forward, so the lease stays although its server lists it no longer.
 func TestLeaseThatRanOutByTheServersClock(t *testing.T) {
 	n := newLone(t)
-	waittest.Until(t, "full statements are of sessions", func() bool { return n.state.Level() >= fsm.StatementLevel })
 	f := call(t, serve(t, New(n, n.state, nil, nil, nil)), "kea", 1)
 	f.welcome()
 	early, late := lease(0), lease(1)
@@ -211,19 +207,9 @@ func TestBusyFeedersHaveReportedEverything(t *testing.T) {
 	want("with a begin on its way", false)
 }
 
-// afterOutage is a node that leads after an outage; agents may still connect for as long as it says.
-type afterOutage struct {
-	*lone
-	awaits atomic.Bool
-}
-
-func (n *afterOutage) AwaitsAgents() bool { return n.awaits.Load() }
-
 // TestPairsHaveReportedEverything: of the two agents of a pair of servers, the one that comes first has nothing to tell.
 func TestPairsHaveReportedEverything(t *testing.T) {
-	n := &afterOutage{lone: newLone(t)}
-	waittest.Until(t, "full statements are of sessions", func() bool { return n.state.Level() >= fsm.StatementLevel })
-	n.awaits.Store(true)
+	n := newLone(t)
 	s := New(n, n.state, nil, nil, nil)
 	addr := serve(t, s)
 	connect := func(instance string, epoch uint64) *feeder {
@@ -243,13 +229,12 @@ func TestPairsHaveReportedEverything(t *testing.T) {
 	active, standby := connect("active", 1), connect("standby", 2)
 	state(active, 1)
 	state(standby, 2)
-	if _, current := s.Feeds("kea"); !current {
+	if _, current := s.Feeders("kea", true); !current {
 		t.Error("the pair does not count as current after both statements")
 	}
 	active.hangUp()
-	waittest.Until(t, "the standby server's agent speaks for both no more", func() bool { _, current := s.Feeds("kea"); return !current })
-	n.awaits.Store(false)
-	if _, current := s.Feeds("kea"); !current {
+	waittest.Until(t, "the standby server's agent speaks for both no more", func() bool { _, current := s.Feeders("kea", true); return !current })
+	if _, current := s.Feeders("kea", false); !current {
 		t.Error("the source does not count as current although no more agents are expected")
 	}
 }

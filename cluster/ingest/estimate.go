@@ -8,15 +8,14 @@ import (
 )
 
 // Where there is no proof by a look, the leader estimates whether a feeder is up to date: it has a session, has completed a resync, and keeps
-// up with its server. The estimate serves feeders that answer no Look, and format level 9, at which the leader vouches for IPv4 sources
-// (legacy.go).
+// up with its server. The estimate serves feeders that answer no Look.
 const (
 	reportLasts = 3 * time.Second // an IPv4 agent reports every second; without that it may be frozen, or cut off
 	maxLag      = 2 * time.Second // an agent keeps up if its oldest unacknowledged change has waited at most this long
 	firstLag    = maxLag / 20     // the limit for a session's first report: the agent may hold changes from the time without a leader
 )
 
-// assurance holds the facts that decide whether the leader can vouch for the source of a session.
+// assurance holds the facts that decide whether a session is up to date.
 type assurance struct {
 	resumed  atomic.Bool  // whether the feeder may have completed a resync, in this session or an earlier one of its epoch
 	reported atomic.Bool  // whether a report has come
@@ -40,15 +39,13 @@ func (l *localSession) heard(r *ingestv1.Report, at time.Time) {
 		a.until.Store(at.Add(reportLasts).UnixNano())
 	} else {
 		a.until.Store(0)
-	}
-	if keepsUp != a.caughtUp.Load() {
-		l.reconsider()
+		a.caughtUp.Store(false)
 	}
 }
 
 // hasBegun reports whether the session's epoch has begun a resync. The resync in an agent's report may belong to an earlier epoch.
 func (l *localSession) hasBegun() bool {
-	v := l.service.view()
+	v := l.service.sessions.View()
 	defer v.Release()
 	return v.HasBegun(l.session.Source, l.session.Epoch)
 }
@@ -57,17 +54,6 @@ func (l *localSession) hasBegun() bool {
 func (l *localSession) stated() {
 	l.assurance.resumed.Store(true)
 	l.assurance.caughtUp.Store(true)
-	l.reconsider()
-}
-
-// reconsider makes the leader check at once whether it can vouch for the session's source.
-func (l *localSession) reconsider() {
-	if l.ipv4.Load() {
-		select {
-		case l.service.doubt <- struct{}{}:
-		default:
-		}
-	}
 }
 
 // upToDate reports whether the cluster has all leases of the session's server. Later resyncs of a feeder that keeps up do not matter, because

@@ -15,7 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 	"github.com/leasehold/leasehold/internal/test/waittest"
@@ -49,12 +49,19 @@ func (f *feeder) list4(all bool) {
 }
 
 // vacancy is that of an address in the pool of state4.
-func (l *lone) vacancy(later time.Duration) binding.Vacancy {
-	v := l.StaleView()
+func vacancy(t *testing.T, n *lone, s *Service) binding.Vacancy {
+	t.Helper()
+	a := netip.MustParseAddr("192.0.2.99")
+	set, err := s.AwaitProof(t.Context(), []proof.Key{{Kind: proof.Address, Value: a.AsSlice()}}, 50*time.Millisecond)
+	errtest.Must(t, err)
+	errtest.Must(t, n.state.Wait(t.Context(), set.Index))
+	v := n.StaleView()
 	defer v.Release()
-	return v.Vacancy(netip.MustParseAddr("192.0.2.99"), v.Clock().Add(later))
+	verdict, _ := v.JudgeAddress(set, a, 0, v.Clock())
+	return verdict
 }
 
+// These feeders answer no Look, so the leader estimates.
 func TestTheLeaderVouchesWhileAnAgentKeepsUp(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -77,7 +84,7 @@ func TestTheLeaderVouchesWhileAnAgentKeepsUp(t *testing.T) {
 			if report != nil {
 				agent.request(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Report{Report: report}})
 			}
-			return n.vacancy(0) == want
+			return vacancy(t, n, s) == want
 		})
 	}
 	well := &ingestv1.Report{Away: new(false), ResyncAgeMs: new(uint64(1))}
@@ -102,7 +109,7 @@ func TestTheLeaderVouchesWhileAnAgentKeepsUp(t *testing.T) {
 	agent.welcome()
 	agent.request(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Report{Report: well}})
 	agent.changes(1, upsert4(lease4(8)))
-	if agent.acked(1); len(s.upToDate()) > 0 {
+	if agent.acked(1); vacancy(t, n, s) != binding.InDoubt {
 		t.Error("the leader vouches for an agent that has started again, and has not stated everything")
 	}
 	agent.hangUp()
@@ -110,14 +117,14 @@ func TestTheLeaderVouchesWhileAnAgentKeepsUp(t *testing.T) {
 
 	command := callAs(t, addr, "kea4", ingestv1.CommandEpoch(1), ingestv1.Family_FAMILY_UNSPECIFIED)
 	command.welcome()
-	if command.state4(); n.vacancy(store.VouchFor) != binding.InDoubt {
+	if command.state4(); vacancy(t, n, s) != binding.InDoubt {
 		t.Error("after a command has read a server once, its addresses are free")
 	}
 	retire(t, n, "kea4")
 	command = callAs(t, addr, "kea4", ingestv1.CommandEpoch(2<<16), ingestv1.Family_FAMILY_IPV4) // retiring has ended the sessions
 	command.welcome()
-	if command.list4(true); n.vacancy(24*time.Hour) != binding.Free {
-		t.Error("a day after a command has pushed all leases, the source is in doubt")
+	if command.list4(true); vacancy(t, n, s) != binding.Free {
+		t.Error("after a command has pushed all leases, the source is in doubt")
 	}
 }
 
@@ -161,17 +168,6 @@ func TestASessionOfTheOtherFamilyIsRefused(t *testing.T) {
 	if n.bindings() != 1 {
 		t.Errorf("%d bindings, want the one that was there", n.bindings())
 	}
-}
-
-func TestIPv4IsRefusedDuringAnUpgrade(t *testing.T) {
-	t.Parallel()
-	n := newLoneAt(t, fsm.IPv4Level-1)
-	f := callAs(t, serve(t, New(n, n.state, nil, nil, nil)), "kea4", 1, ingestv1.Family_FAMILY_IPV4)
-	if f.welcome().GetTakesIpv4() {
-		t.Error("the welcome takes IPv4")
-	}
-	f.changes(1, upsert4(lease4(7)))
-	requireRefusal(t, f.failed(), ingestv1.RefusalNeedsUpgrade, "upgrade all its nodes")
 }
 
 func TestBadIPv4LeasesNameTheirField(t *testing.T) {

@@ -24,12 +24,12 @@ func (l *localSession) greet(f ingestv1.Family) error {
 	case f == ingestv1.Family_FAMILY_IPV4:
 		return l.setFamily(binding.IPv4)
 	}
-	l.ipv4.Store(l.service.family(l.session.Source) == binding.IPv4)
+	l.ipv4.Store(l.service.sessions.Family(l.session.Source) == binding.IPv4)
 	return nil
 }
 
 func (l *localSession) setFamily(f binding.Family) error {
-	has := l.service.family(l.session.Source)
+	has := l.service.sessions.Family(l.session.Source)
 	if has != f && has != binding.AnyFamily {
 		return l.otherFamily(has, f)
 	}
@@ -50,9 +50,6 @@ func (l *localSession) checkFamily(changes []fsm.Change) error {
 				return err
 			}
 		}
-	}
-	if l.family == binding.IPv4 && !l.service.allows().IPv4 {
-		return l.refuseSession(ingestv1.RefusalNeedsUpgrade, ingestv1.NeedsUpgrade)
 	}
 	return nil
 }

@@ -25,6 +25,7 @@ import (
 
 // follower is a node that does not lead, and knows what a test tells it.
 type follower struct {
+	Node    // a follower is asked nothing else
 	mu      sync.Mutex
 	leader  string
 	changed chan struct{}
@@ -71,7 +72,7 @@ func (f *follower) LeaderChanged() <-chan struct{} {
 func following(t *testing.T, leader string) (*follower, *Service, string) {
 	t.Helper()
 	f := newFollower(leader)
-	pool := rpc.NewPool()
+	pool := rpc.NewPool(nil)
 	t.Cleanup(func() {
 		if err := pool.Close(); err != nil {
 			t.Errorf("close pool: %v", err)

@@ -50,7 +50,7 @@ func (f *firstSession) note(leadership <-chan struct{}, now binding.Time) (time.
 // awaitFormerScripts delays a new script just after an election. Another script of its source may still hold renewals from before, and
 // decideHolding can ask only one that has connected again. resumes says that the session's epoch is not new.
 func (s *Service) awaitFormerScripts(ctx context.Context, session fsm.Session, resumes bool, source fsm.SourceState) error {
-	at, clock := s.first.note(s.node.LeaderChanged(), s.now())
+	at, clock := s.first.note(s.node.LeaderChanged(), s.node.Now())
 	hadScript := slices.ContainsFunc(source.Epochs, func(e fsm.EpochState) bool { return !ingestv1.OfAgent(e.Epoch) })
 	if resumes || ingestv1.OfAgent(session.Epoch) || !hadScript || source.LastBatch >= clock {
 		return nil

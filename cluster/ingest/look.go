@@ -98,9 +98,9 @@ func (l *localSession) sendLook() error {
 		k.mu.Unlock()
 		return nil
 	}
-	r.sentAt, r.clock = time.Now(), l.service.now()
+	r.sentAt, r.clock = time.Now(), l.service.node.Now()
 	look := &ingestv1.Look{Keys: keysToWire(r.keys), All: r.all, OnlyKeys: !r.all && !k.whole, StopHolding: k.stopHolding.Load(),
-		ClusterTimeMs: uint64(l.service.leaderTime())}
+		ClusterTimeMs: uint64(l.service.node.LeaderTime())}
 	k.next, k.sent, k.whole = nil, r, false
 	k.mu.Unlock()
 	return l.stream.Send(&ingestv1.FeedResponse{Response: &ingestv1.FeedResponse_Look{Look: look}})

@@ -18,14 +18,13 @@ type serverName struct {
 	host    string // the name of the agent's host, if the session uses that of the server
 }
 
-// chooseName gives the session the name of its server, if it can. The store follows a new name only from format level 11 on, and only at the
-// begin of a resync.
+// chooseName gives the session the name of its server, if it can. The store follows a new name only at the begin of a resync.
 func (l *localSession) chooseName(hello *ingestv1.Hello) {
 	s := l.service
-	if hello.GetServer() == "" || l.hello == "" || !s.seesStore || !ingestv1.OfAgent(l.session.Epoch) {
+	if hello.GetServer() == "" || l.hello == "" || !ingestv1.OfAgent(l.session.Epoch) {
 		return
 	}
-	v := s.view()
+	v := s.sessions.View()
 	defer v.Release()
 	l.server = serverName{name: clip(hello.GetServer(), maxInstance), servers: int(hello.GetServers())}
 	if status, _ := v.Completeness(l.session.Source); l.nameIsTaken(status.Agents) {
@@ -33,7 +32,7 @@ func (l *localSession) chooseName(hello *ingestv1.Hello) {
 	} else if own := l.keptName(status.Agents); own != "" {
 		l.server.name = own
 	}
-	if former := v.AgentOfSession(l.session.Source, l.session.Epoch); s.allows().ClaimsPerServer && (former == "" || former == l.server.name) {
+	if former := v.AgentOfSession(l.session.Source, l.session.Epoch); former == "" || former == l.server.name {
 		l.server.host, l.hello, l.instance = l.hello, l.server.name, &l.server.name
 	}
 }
@@ -54,7 +53,7 @@ func (l *localSession) awaitsName() bool { return l.server.name != "" && l.serve
 
 // follows reports whether this session may be the absent agent a under a new name: it has the same host, and began after a's last proof.
 func (l *localSession) follows(a proof.Agent) bool {
-	return l.service.allows().SignsPerServer && l.server.host == a.Host && l.since >= a.Complete
+	return l.server.host == a.Host && l.since >= a.Complete
 }
 
 // checkRoom refuses an agent that its source has no room for, and shows that to operators. The state machine would refuse it too, but only
@@ -63,7 +62,7 @@ func (l *localSession) checkRoom() error {
 	if l.hello == "" || !ingestv1.OfAgent(l.session.Epoch) {
 		return nil
 	}
-	err := l.service.checkRoom(l.session.Source, store.Statement{Epoch: l.session.Epoch, Agent: l.hello, Host: l.server.host})
+	err := l.service.sessions.CheckRoom(l.session.Source, store.Statement{Epoch: l.session.Epoch, Agent: l.hello, Host: l.server.host})
 	if err == nil {
 		return nil
 	}

@@ -55,7 +55,7 @@ func (s *Service) AwaitProof(ctx context.Context, keys []proof.Key, wait time.Du
 // Prove serves AwaitProof on the leader. A node that has lost its leadership without knowing it gives no wrong proof: an agent answers only
 // when everything that it has found is committed.
 func (s *Service) Prove(ctx context.Context, r *ingestv1.ProveRequest) (*ingestv1.ProveResponse, error) {
-	if !s.seesStore || !s.node.IsLeader() {
+	if !s.node.IsLeader() {
 		return nil, cluster.ErrNotLeader
 	}
 	keys := keysFromWire(r.GetLook().GetKeys())
@@ -64,7 +64,7 @@ func (s *Service) Prove(ctx context.Context, r *ingestv1.ProveRequest) (*ingestv
 	}
 	wait := min(time.Duration(r.GetWaitMs())*time.Millisecond, maxWait)
 	var asked []request
-	v := s.view()
+	v := s.sessions.View()
 	for _, l := range s.local.provers() {
 		if !l.ipv4.Load() {
 			continue
@@ -82,7 +82,7 @@ func (s *Service) Prove(ctx context.Context, r *ingestv1.ProveRequest) (*ingestv
 	for _, a := range asked {
 		out.Proofs = append(out.Proofs, &ingestv1.AgentProof{Source: a.session.session.Source, Agent: a.session.agent(), Looked: a.answer()})
 	}
-	v = s.view()
+	v = s.sessions.View()
 	defer v.Release()
 	out.Index = v.Index()
 	return out, nil
@@ -163,7 +163,7 @@ func (s *Service) keepComplete(ctx context.Context) {
 			return
 		}
 		sessions := s.local.provers()
-		if len(sessions) == 0 || !s.allows().Proofs || !s.seesStore {
+		if len(sessions) == 0 {
 			continue
 		}
 		s.requestResyncs(sessions)
@@ -175,7 +175,7 @@ func (s *Service) keepComplete(ctx context.Context) {
 		for records := s.records(sessions); len(records) > 0; {
 			var entry []byte
 			limit := uint32(sweepLimit / 4)
-			if s.awaitsNews() {
+			if s.node.AwaitsNews() {
 				limit = 0
 			}
 			entry, records = fsm.AppendComplete(nil, limit, records)
@@ -188,16 +188,13 @@ func (s *Service) keepComplete(ctx context.Context) {
 
 // requestResyncs asks those agents for a resync whose name, claims or leases the store lacks.
 func (s *Service) requestResyncs(sessions []*localSession) {
-	if !s.allows().ClaimsPerServer {
-		return
-	}
-	v := s.view()
+	v := s.sessions.View()
 	defer v.Release()
-	conflicts := s.conflicts().Rows
+	conflicts := s.sessions.Conflicts().Rows
 	for _, l := range sessions {
 		status, _ := v.Completeness(l.session.Source)
 		needed := slices.ContainsFunc(status.Agents, func(a proof.Agent) bool { return a.NeedsResync && a.Agent == l.agent() })
-		needed = needed || (s.allows().KeepsNewer && l.hasLeaseThatWinsNow(v, conflicts))
+		needed = needed || l.hasLeaseThatWinsNow(v, conflicts)
 		needed = needed && (v.HasBegun(l.session.Source, l.session.Epoch) || l.ignored.Load())
 		// The agents of one database take turns. Many of their resyncs at once use up the generations, and then all need another.
 		resyncsNow := func(other *localSession) bool {
@@ -234,7 +231,7 @@ const loserResyncEvery = time.Minute
 
 // records returns the newest proof of each agent. If several sessions have one name, the oldest of their proofs counts.
 func (s *Service) records(sessions []*localSession) (records []proof.Record) {
-	v := s.view()
+	v := s.sessions.View()
 	defer v.Release()
 	numbers, connected := map[string]uint16{}, map[string][]*localSession{}
 	for _, x := range v.Sources() {
@@ -251,18 +248,15 @@ func (s *Service) records(sessions []*localSession) (records []proof.Record) {
 	for _, l := range sessions {
 		r := l.looks.proven()
 		if !l.looks.takes && l.seemsComplete(time.Now()) {
-			r = proof.Record{Complete: s.now(), Partner: proof.Assumed}
+			r = proof.Record{Complete: s.node.Now(), Partner: proof.Assumed}
 		}
 		r.Source, r.Agent, r.Sole = numbers[l.session.Source], l.agent(), len(connected[l.session.Source]) == 1
 		r.Runs = ingestv1.OfAgent(l.session.Epoch)
-		if s.allows().ClaimsPerServer {
-			status, _ := v.Completeness(l.session.Source)
-			r.Replaces = replacedAgent(status.Agents, connected[l.session.Source], l.follows)
-		}
-		if s.allows().Watches {
+		status, _ := v.Completeness(l.session.Source)
+		r.Replaces = replacedAgent(status.Agents, connected[l.session.Source], l.follows)
+		if fsm.SwitchesAt(s.sessions.Level()).Watches {
 			l.describeWatch(v, &r)
 		}
-		r = fitToLevel(r, s.allows())
 		looking[r.Source] = l.looks.takes
 		if other, twice := oldest[name{r.Source, r.Agent}]; twice {
 			watch, unwritten := max(r.Watch, other.Watch), cmp.Or(r.Unwritten, other.Unwritten)

@@ -80,7 +80,6 @@ func (c *trio) ask(i int, host byte, wait time.Duration) (leased bool, vacancy b
 func TestEveryNodeFindsWhatTheServerHadWhenItAsked(t *testing.T) {
 	t.Parallel()
 	c := newTrio(t, clustertest.SlowElections) // ask fails during an election
-	waittest.Until(t, "the format level has proofs", func() bool { return c.Leader().FSM().Level() >= fsm.ProofLevel })
 	server := &lazyServer{granted: make(chan *ingestv1.Lease4, 1)}
 	a := c.start("kea4", server)
 	waittest.Until(t, "the leases are fed", func() bool { return len(a.Reasons()) == 0 })

@@ -52,7 +52,7 @@ type reports struct {
 	now      func() time.Time
 	most     int
 	log      *slog.Logger
-	comparer comparer // nil: resyncs are not compared
+	comparer comparer
 
 	mu     sync.Mutex
 	newest map[reporter]*storedReport
@@ -106,7 +106,7 @@ func (r *reports) refuse(s *localSession, why string) {
 	r.end(s)
 }
 
-// problemsOf returns what is kept of the problems in a report. An older agent sends only its trouble.
+// problemsOf returns what is kept of the problems in a report. Another program may send only its trouble.
 func problemsOf(r *ingestv1.Report) (out []*ingestv1.Problem) {
 	for _, p := range r.GetProblems()[:min(len(r.GetProblems()), ingestv1.MaxProblems)] {
 		out = append(out, &ingestv1.Problem{Code: clip(p.GetCode(), maxInstance), Text: clip(p.GetText(), maxTroubleText), Link: clip(p.GetLink(), maxLink)})

@@ -29,19 +29,15 @@ const patience = 60 * time.Second
 // gated is a state machine that applies nothing of a source while its gate is shut: a log that is slow.
 type gated struct {
 	*fsm.FSM
-	reads uint32 // the format level that it says it reads
-	mu    sync.Mutex
-	open  chan struct{} // closed while the gate is open
+	mu   sync.Mutex
+	open chan struct{} // closed while the gate is open
 }
 
-func newGated(f *fsm.FSM, reads uint32) *gated {
+func newGated(f *fsm.FSM) *gated {
 	open := make(chan struct{})
 	close(open)
-	return &gated{FSM: f, reads: reads, open: open}
+	return &gated{FSM: f, open: open}
 }
-
-// MaxLevel is the level to which its cluster is raised by itself.
-func (g *gated) MaxLevel() uint32 { return g.reads }
 
 func (g *gated) shut() (open func()) {
 	g.mu.Lock()
@@ -81,18 +77,12 @@ type lone struct {
 
 func newLone(t testing.TB) *lone {
 	t.Helper()
-	return newLoneAt(t, fsm.MaxLevel)
-}
-
-// newLoneAt is newLone at a format level, as before all nodes run this version.
-func newLoneAt(t testing.TB, level uint32) *lone {
-	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatalf("listen: %v", err)
 	}
 	clock := cluster.NewClock()
-	state := newGated(fsm.New(fsm.Config{Applied: clock.Applied, Halt: func(err error) { panic(err) }}), level)
+	state := newGated(fsm.New(fsm.Config{Applied: clock.Applied, Halt: func(err error) { panic(err) }}))
 	c := cluster.DefaultConfig()
 	c.Name, c.DataDir, c.BootstrapExpect, c.GRPCAddress = "alone", t.TempDir(), 1, "127.0.0.1:1"
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLease = 100*time.Millisecond, 100*time.Millisecond, 50*time.Millisecond
@@ -111,7 +101,7 @@ func newLoneAt(t testing.TB, level uint32) *lone {
 		}
 	})
 	within(t, "node is ready", n.Ready())
-	waittest.Until(t, "the format level is raised, which ends a resync under way", func() bool { return state.Level() == level })
+	waittest.Until(t, "the format level is raised", func() bool { return state.Level() == fsm.MaxLevel })
 	return &lone{Node: n, state: state}
 }
 
@@ -149,7 +139,7 @@ func serve(t testing.TB, s *Service) string {
 	if err != nil {
 		t.Fatalf("listen: %v", err)
 	}
-	server := rpc.NewServer(nil, nil)
+	server := rpc.NewServer(nil, nil, nil, nil)
 	ingestv1.RegisterIngestServer(server, s)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)

@@ -15,6 +15,8 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/forward"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -36,6 +38,10 @@ type Node interface {
 	// Propose queues a log entry. Entries proposed from one goroutine stay in order. After cluster.ErrNotLeader or cluster.ErrBusy, the entry
 	// is certainly not in the log.
 	Propose(ctx context.Context, entry []byte) (*cluster.Pending, error)
+	Admit(ctx context.Context, changes int, backlog bool) (proposed func(*cluster.Pending), err error)
+	Now() binding.Time
+	LeaderTime() binding.Time
+	AwaitsNews() bool
 }
 
 // Sessions is the part of the state machine (*fsm.FSM) that the ingest service uses.
@@ -44,6 +50,13 @@ type Sessions interface {
 	Session(source string, epoch uint64) (applied uint64, known bool)
 	// Sources returns the state of every source that has sent leases to the cluster.
 	Sources() []fsm.SourceState
+	View() *store.View
+	Clock() binding.Time
+	Level() uint32
+	Family(source string) binding.Family
+	CheckRoom(source string, st store.Statement) error
+	Conflicts() store.Conflicts
+	comparer
 }
 
 // Dialer provides gRPC connections to other nodes. *rpc.Pool implements it.
@@ -58,14 +71,12 @@ type Service struct {
 	ingestv1.UnimplementedProofsServer
 	node     Node
 	sessions Sessions
-	optional
 	dialer   Dialer
 	log      *slog.Logger
 	metrics  *Metrics
 	reports  *reports
 	local    localSessions
 	first    firstSession
-	doubt    chan struct{} // has a value when the sources to vouch for may have changed
 	open     atomic.Int64
 	hold     time.Duration   // how long to wait for a leader: leaderHold
 	patience time.Duration   // how often a session that waits for its turn is reassured: reassureEvery
@@ -83,11 +94,10 @@ func New(node Node, sessions Sessions, dialer Dialer, log *slog.Logger, metrics 
 		metrics = NewMetrics(nil)
 	}
 	running, stop := context.WithCancelCause(context.Background())
-	optional := findOptional(node, sessions)
-	reports := newReports(log, optional.comparer)
+	reports := newReports(log, sessions)
 	metrics.reports.Store(reports)
-	return &Service{node: node, sessions: sessions, optional: optional, dialer: dialer, log: log, metrics: metrics, reports: reports,
-		local: localSessions{all: map[string]map[*localSession]struct{}{}}, doubt: make(chan struct{}, 1), hold: leaderHold, gap: heldLong,
+	return &Service{node: node, sessions: sessions, dialer: dialer, log: log, metrics: metrics, reports: reports,
+		local: localSessions{all: map[string]map[*localSession]struct{}{}}, hold: leaderHold, gap: heldLong,
 		patience: reassureEvery, running: running, stop: stop}
 }
 
@@ -204,10 +214,10 @@ func (s *Service) source(name string) fsm.SourceState {
 func (s *Service) awaitSweep(ctx context.Context, source string) (fsm.SourceState, error) {
 	for {
 		x := s.source(source)
-		if !x.Sweeping || s.awaitsNews() {
+		if !x.Sweeping || s.node.AwaitsNews() {
 			return x, nil
 		}
-		proposed, err := s.admit(ctx, s.sweepWork(), true)
+		proposed, err := s.node.Admit(ctx, s.sweepWork(), true)
 		if err != nil {
 			return x, err
 		}

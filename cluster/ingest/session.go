@@ -80,7 +80,7 @@ func newLocalSession(s *Service, stream ingestv1.Ingest_FeedServer, session fsm.
 	limit := sessionLimit(s.open.Load())
 	return &localSession{service: s, stream: stream, session: session, hello: clip(instance, maxInstance),
 		arrivals: make(chan arrival, ingestv1.MaxBatchesInFlight), flights: make(chan pendingBatch, maxInFlight), limit: limit, room: semaphore.NewWeighted(limit),
-		looks: looks{due: make(chan struct{}, 1)}, began: time.Now(), since: max(s.now(), 1), ended: make(chan struct{}),
+		looks: looks{due: make(chan struct{}, 1)}, began: time.Now(), since: max(s.node.Now(), 1), ended: make(chan struct{}),
 		transit: transit{hello: time.Now()}}
 }
 
@@ -116,11 +116,10 @@ func (s *Service) serve(ctx context.Context, stream ingestv1.Ingest_FeedServer, 
 	l.looks.takes = hello.GetLooks()
 	defer close(l.ended)
 	others := s.local.begin(l)
-	defer l.reconsider()
 	defer s.local.end(l)
-	welcome := &ingestv1.Welcome{AppliedSequence: applied, MaxBytesInFlight: uint32(l.limit), TakesReports: true, TakesIpv4: s.allows().IPv4,
+	welcome := &ingestv1.Welcome{AppliedSequence: applied, MaxBytesInFlight: uint32(l.limit), TakesReports: true, TakesIpv4: true,
 		MayHold: l.decideHolding(ctx, others)}
-	v := s.view()
+	v := s.sessions.View()
 	welcome.ResyncMemory = v.ResyncMemory(session.Source, session.Epoch)
 	l.hasListed = v.HasBegun(session.Source, session.Epoch) && !v.Stating(session.Source, session.Epoch, math.MaxInt64)
 	v.Release()
@@ -257,11 +256,9 @@ func (l *localSession) entry(batch *ingestv1.RawBatch, sent time.Time) ([]byte, 
 		return nil, status.Errorf(codes.InvalidArgument, "batch %d has both changes and a resync", s.Sequence)
 	case len(batch.GetChanges()) > 0:
 		held := int64(batch.GetHeldMs()) + time.Since(sent).Milliseconds()
-		l.convert.pools, l.convert.packs = l.service.takesPools(), l.service.allows().PackedEntries
-		l.convert.details, l.convert.endIDs = l.service.allows().Proofs, l.service.allows().ClientIDInEnds
 		l.convert.now = 0
 		if l.hasListed {
-			l.convert.now = l.service.now()
+			l.convert.now = l.service.node.Now()
 		}
 		var changes []byte
 		if changes, err = join(batch.GetChanges()); err == nil {
@@ -290,31 +287,19 @@ func (l *localSession) entry(batch *ingestv1.RawBatch, sent time.Time) ([]byte, 
 	return entry, nil
 }
 
-// begin makes the log entry that begins a resync. It names the agent only if the cluster's format level can store that name.
+// begin makes the log entry that begins a resync.
 func (l *localSession) begin(s fsm.Session, b *ingestv1.ResyncBegin) ([]byte, error) {
-	if !l.service.allows().ResyncsPerSession {
-		return fsm.AppendResyncBegin(nil, s, b.GetLinks())
-	}
-	st := store.Statement{Agent: l.agent(), Memory: b.GetMemory(), Links: b.GetLinks(), All: b.GetAll(), Host: l.server.host}
-	if l.service.allows().IPv4 {
-		// A command's resync must not end the doubt about a source whose agent is connected but cannot keep up.
-		st.Once, st.IPv4 = ingestv1.OfCommand(s.Epoch) && !l.service.local.hasAgent(s.Source), l.family == binding.IPv4
-	}
-	st.Copy = b.GetCopy() && l.service.allows().Proofs
+	st := store.Statement{Agent: l.agent(), Memory: b.GetMemory(), Links: b.GetLinks(), All: b.GetAll(), Host: l.server.host,
+		IPv4: l.family == binding.IPv4, Copy: b.GetCopy()}
+	// A command's resync must not end the doubt about a source whose agent is connected but cannot keep up.
+	st.Once = ingestv1.OfCommand(s.Epoch) && !l.service.local.hasAgent(s.Source)
 	return fsm.AppendStatementBegin(nil, s, st)
 }
 
 // end makes the log entry that ends a resync.
 func (l *localSession) end(s fsm.Session, b *ingestv1.ResyncEnd) ([]byte, error) {
-	if !l.service.allows().ResyncsPerSession {
-		return fsm.AppendResyncEnd(nil, s)
-	}
-	dated := b.DataAge != nil && l.service.allows().IPv4
-	end := store.StatementEnd{Now: b.GetNow(), Dated: dated, DataAge: b.GetDataAge()}
-	if l.service.allows().Proofs {
-		end.LongestLease, end.Lost = b.GetLongestLease(), b.GetLost()
-	}
-	return fsm.AppendStatementEndWith(nil, s, end)
+	return fsm.AppendStatementEnd(nil, s, store.StatementEnd{Now: b.GetNow(), Dated: b.DataAge != nil, DataAge: b.GetDataAge(),
+		LongestLease: b.GetLongestLease(), Lost: b.GetLost()})
 }
 
 // count updates the metrics for a feeder's batch that became a log entry, and logs the first refused lease of a virtual

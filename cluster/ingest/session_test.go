@@ -279,35 +279,6 @@ func TestEndOfResyncIsAcknowledgedWhenSwept(t *testing.T) {
 	}
 }
 
-// TestLevelIsRaisedWithinAResync: the cluster cannot go on with a resync that began before its last node was upgraded. The feeder is told, and makes another.
-func TestLevelIsRaisedWithinAResync(t *testing.T) {
-	n := newLoneAt(t, fsm.StatementLevel-1)
-	addr := serve(t, New(n, n.state, nil, nil, nil))
-	f := call(t, addr, "kea", 1)
-	f.welcome()
-	f.changes(1, leases(0, 1000)...)
-	f.batch(resyncBegin(2))
-	f.changes(3, leases(0, 100)...)
-	f.acked(3)
-	raised, err := n.Propose(t.Context(), fsm.AppendLevel(nil, fsm.MaxLevel))
-	if err == nil {
-		_, err = raised.Wait(t.Context())
-	}
-	errtest.Must(t, err)
-	f.batch(resyncEnd(4))
-	if err := f.failed(); status.Code(err) != codes.FailedPrecondition {
-		t.Errorf("session ended with %v, want FailedPrecondition", err)
-	}
-	f = call(t, addr, "kea", 2)
-	f.welcome()
-	f.batch(resyncBegin(1))
-	f.changes(2, leases(0, 100)...)
-	f.batch(resyncEnd(3))
-	if f.acked(3); n.bindings() != 100 {
-		t.Errorf("%d bindings after another resync, want 100", n.bindings())
-	}
-}
-
 func TestWelcomeWaitsForTheSweep(t *testing.T) {
 	n, _, addr := lonely(t)
 	f := call(t, addr, "kea", 1)
@@ -356,7 +327,7 @@ func TestWelcomeWaitsForTheSweepOfAnEndThatComesLate(t *testing.T) {
 	f.acked(2)
 	f.hangUp()
 	end := sync.OnceFunc(func() {
-		entry, err := fsm.AppendResyncEnd(nil, fsm.Session{Source: "kea", Epoch: 1, Sequence: 3})
+		entry, err := fsm.AppendStatementEnd(nil, fsm.Session{Source: "kea", Epoch: 1, Sequence: 3}, store.StatementEnd{})
 		if err != nil {
 			t.Error(err)
 			return

@@ -35,7 +35,7 @@ type comparer interface {
 // partnerDown is Kea's name for the state in which a server of a pair serves alone.
 const partnerDown = "partner-down"
 
-// away reports whether an agent cannot read its server now. Older agents do not say so: then any trouble counts.
+// away reports whether an agent cannot read its server now. Other programs need not say so: then any trouble counts.
 func away(r *ingestv1.Report) bool { return r.GetAway() || r.Away == nil && r.GetTrouble() != "" }
 
 // unpaired reports whether an agent's server is known to be in no pair. A server that is away reports no state, but stays in its pair.
@@ -95,9 +95,6 @@ func troubles(source, instance string, agents []Report, comparisons []store.Comp
 // troubles returns the troubles of a feeder's agent that the cluster sees, in addition to those that the agent reports. The
 // lock is held.
 func (r *reports) troubles(key reporter) []trouble {
-	if r.comparer == nil {
-		return nil
-	}
 	comparisons := r.comparer.Comparisons(key.source)
 	quiet := !slices.ContainsFunc(comparisons, func(c store.Comparison) bool { return c.Missing > 0 || len(c.Others) > 0 })
 	if k := r.newest[key]; quiet && k.Report.Report.GetPairState() != partnerDown {

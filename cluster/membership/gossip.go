@@ -33,11 +33,6 @@ type Config struct {
 	// nil.
 	Clear func(from net.Addr)
 
-	// SecretKey encrypts all gossip if Encryption has no keys.
-	//
-	// Deprecated: use Encryption.
-	SecretKey []byte
-
 	// Accepted is called with each accepted TCP connection. To limit the number of connections, the callback may close the new
 	// connection or earlier ones. Accepted may be nil.
 	Accepted func(net.Conn)
@@ -90,9 +85,6 @@ func New(cfg Config) (*Gossip, error) {
 		cfg.RejoinInterval = rejoinInterval
 	}
 	g := &Gossip{cfg: cfg, update: make(chan struct{}, 1), settled: len(cfg.Join) == 0, telling: rate.Sometimes{Interval: time.Minute}}
-	if len(cfg.Encryption.Keys) == 0 && len(cfg.SecretKey) > 0 {
-		cfg.Encryption = Encryption{Keys: [][]byte{cfg.SecretKey}, Seal: true}
-	}
 	if err := g.SetEncryption(cfg.Encryption); err != nil {
 		return nil, err
 	}

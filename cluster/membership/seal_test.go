@@ -20,7 +20,7 @@ func keys(numbers ...byte) (out [][]byte) {
 
 // TestMemberlistReadsWhatIsSealed lets a node find one whose gossip memberlist itself seals, and the other way round.
 func TestMemberlistReadsWhatIsSealed(t *testing.T) {
-	a := start(t, Peer{ID: "a"}, Config{SecretKey: keys(1)[0]})
+	a := start(t, Peer{ID: "a"}, Config{Encryption: Encryption{Keys: keys(1), Seal: true}})
 	old := released(t, "old", keys(1)[0])
 	if _, err := old.Join([]string{a.Addr()}); err != nil {
 		t.Fatal(err)

@@ -61,12 +61,15 @@ var (
 
 // Open verifies the structure of the Raft log file at path, and opens it. A missing or empty file becomes a new log. Errors may wrap
 // ErrDamaged, ErrNewer or ErrInUse.
-func Open(path string) (*Log, error) { return open(path, false) }
+func Open(path string) (*Log, error) { return open(path, false, false) }
 
 // Reopen is like Open, for a log that is known to have existed: a missing or empty file is reported as ErrDamaged.
-func Reopen(path string) (*Log, error) { return open(path, true) }
+func Reopen(path string) (*Log, error) { return open(path, true, false) }
 
-func open(path string, known bool) (*Log, error) {
+// OpenReadOnly is like Reopen, but changes nothing in the file. All writes fail.
+func OpenReadOnly(path string) (*Log, error) { return open(path, true, true) }
+
+func open(path string, known, readOnly bool) (*Log, error) {
 	found, err := inspectFile(path)
 	if err == nil && known && found.created {
 		err = damage(path, "it is empty, but had entries before")
@@ -82,7 +85,7 @@ func open(path string, known bool) (*Log, error) {
 	l := &Log{path: path, pageSize: found.pageSize, conf: found.conf}
 	l.floor.Store(math.MaxUint64)
 	l.extent.Store(new(found.spans.extent(0)))
-	err = l.lock(false, func(o *bbolt.Options) (err error) {
+	err = l.lock(readOnly, func(o *bbolt.Options) (err error) {
 		l.store, err = raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: o, MsgpackUseNewTimeFormat: true})
 		return err
 	})
@@ -91,6 +94,10 @@ func open(path string, known bool) (*Log, error) {
 	}
 	if l.db, err = databaseOf(l.store); err != nil {
 		return nil, errors.Join(err, l.Close())
+	}
+	if readOnly {
+		l.spans = found.spans
+		return l, nil
 	}
 	if err := l.begin(found.spans); err != nil {
 		return nil, errors.Join(err, l.Close())

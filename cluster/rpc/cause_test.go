@@ -14,7 +14,7 @@ import (
 
 func TestCauseOfNotFreshDoesNotDependOnTheText(t *testing.T) {
 	for wire, cause := range map[string]notfresh.Cause{
-		"NO_LEADER": notfresh.NoLeader, "STARTING": notfresh.Starting, "BEHIND": notfresh.Behind, "OUTAGE": notfresh.Outage, "RESTORED": notfresh.Restored,
+		"NO_LEADER": notfresh.NoLeader, "STARTING": notfresh.Starting, "BEHIND": notfresh.Behind, "RESTORED": notfresh.Restored,
 	} {
 		for _, text := range []string{"other words", "source called wait for index"} {
 			err := fmt.Errorf("%w: %s", cluster.ErrNotFresh, text)

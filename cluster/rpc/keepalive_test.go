@@ -24,7 +24,7 @@ func TestBothEndsNoticeASilentDeath(t *testing.T) {
 	server, client := lab.Host("server"), lab.Host("client")
 	l, err := server.Listen("tcp", server.AddrPort(5470))
 	errtest.Must(t, err)
-	s := NewServer(nil, nil)
+	s := NewServer(nil, nil, nil, nil)
 	closed := make(chan struct{})
 	ctx, cancel := context.WithCancel(timeout(t))
 	ended := make(chan error, 1)

@@ -11,48 +11,31 @@ import (
 // Node is the part of *cluster.Node that PeerService uses.
 type Node interface {
 	// ServeReadIndex returns a log index that covers every entry committed before the call. It fails unless this node is the leader.
-	ServeReadIndex(ctx context.Context, clusterID string) (cluster.ReadIndex, error)
+	ServeReadIndex(ctx context.Context, clusterID string, by cluster.Reader) (ri cluster.ReadIndex, proven bool, err error)
 	// ServeTerm returns the node's Raft term and clocks.
 	ServeTerm(clusterID string) (cluster.TermReport, error)
 	// Describe returns the node's status.
 	Describe(ctx context.Context, stateHash bool) (cluster.Description, error)
 }
 
-// witnessNode is a Node that may let the asking voter confirm the leader's term.
-type witnessNode interface {
-	// ServeReadIndexFor is like ServeReadIndex; by identifies the asking node. If proven is false, that node must confirm the term itself.
-	ServeReadIndexFor(ctx context.Context, clusterID string, by cluster.Reader) (ri cluster.ReadIndex, proven bool, err error)
-}
-
-var _ witnessNode = (*cluster.Node)(nil)
-
 // PeerService implements the gRPC service peer.v1, which answers calls from other nodes.
 type PeerService struct {
 	peerv1.UnimplementedPeerServer
-	node    Node
-	witness witnessNode // the same node; nil if it lacks the method
+	node Node
 }
 
 // NewPeerService returns a PeerService that answers for the node n.
 func NewPeerService(n Node) *PeerService {
-	witness, _ := n.(witnessNode)
-	return &PeerService{node: n, witness: witness}
+	return &PeerService{node: n}
 }
 
 // ReadIndex returns a read index to another node. It fails unless this node is the leader.
 func (p *PeerService) ReadIndex(ctx context.Context, r *peerv1.ReadIndexRequest) (*peerv1.ReadIndexResponse, error) {
-	if p.witness != nil && r.GetNodeId() != "" {
-		i, proven, err := p.witness.ServeReadIndexFor(ctx, r.GetClusterId(), cluster.Reader{NodeID: r.GetNodeId(), LastIndex: r.GetLastIndex()})
-		if err != nil {
-			return nil, err
-		}
-		return &peerv1.ReadIndexResponse{Index: i.Index, Term: i.Term, Unproven: !proven}, nil
-	}
-	i, err := p.node.ServeReadIndex(ctx, r.GetClusterId())
+	i, proven, err := p.node.ServeReadIndex(ctx, r.GetClusterId(), cluster.Reader{NodeID: r.GetNodeId(), LastIndex: r.GetLastIndex()})
 	if err != nil {
 		return nil, err
 	}
-	return &peerv1.ReadIndexResponse{Index: i.Index, Term: i.Term}, nil
+	return &peerv1.ReadIndexResponse{Index: i.Index, Term: i.Term, Unproven: !proven}, nil
 }
 
 // Term returns this node's Raft term and clocks to another node.

@@ -14,12 +14,12 @@ import (
 	peerv1 "github.com/leasehold/leasehold/proto/peer/v1"
 )
 
-// Peers calls other nodes over gRPC. It implements cluster.WitnessPeers.
+// Peers calls other nodes over gRPC. It implements cluster.Peers.
 type Peers struct {
 	pool *Pool
 }
 
-var _ cluster.WitnessPeers = (*Peers)(nil)
+var _ cluster.Peers = (*Peers)(nil)
 
 // NewPeers returns a Peers that uses the pool's connections.
 func NewPeers(p *Pool) *Peers { return &Peers{pool: p} }
@@ -37,15 +37,9 @@ func withPeer(addr, what string, err error) error {
 	return fmt.Errorf("ask node %s for %s: %w", addr, what, FromStatus(err))
 }
 
-// ReadIndex asks the leader at addr for a log index that covers every entry committed before the call.
-func (p *Peers) ReadIndex(ctx context.Context, addr, clusterID string) (cluster.ReadIndex, error) {
-	ri, _, err := p.ReadIndexFor(ctx, addr, clusterID, cluster.Reader{})
-	return ri, err
-}
-
-// ReadIndexFor is like ReadIndex, but also identifies the requesting node, in the Reader argument. If the result "proven" is false, the
+// ReadIndex asks the leader at addr for a log index that covers every entry committed before the call. If proven is false, the
 // requesting node must confirm by itself that the leader's term is still current.
-func (p *Peers) ReadIndexFor(ctx context.Context, addr, clusterID string, by cluster.Reader) (ri cluster.ReadIndex, proven bool, err error) {
+func (p *Peers) ReadIndex(ctx context.Context, addr, clusterID string, by cluster.Reader) (ri cluster.ReadIndex, proven bool, err error) {
 	c, err := p.peer(addr)
 	if err != nil {
 		return cluster.ReadIndex{}, false, err

@@ -45,12 +45,6 @@ type Server struct {
 	end     context.CancelFunc
 }
 
-// NewServer returns a gRPC server with the health and reflection services; Run starts it. The health service reports NOT_SERVING until
-// SetServing(true) is called. If log is nil, nothing is logged. If metrics is nil, no metrics are exported.
-func NewServer(log *slog.Logger, metrics *Metrics) *Server {
-	return NewServerWith(log, metrics, nil, nil)
-}
-
 // Guard authorises each gRPC call before its handler runs. *access.Guard implements it.
 type Guard interface {
 	// Unary is the interceptor for unary calls: it calls next, or refuses the call.
@@ -59,8 +53,10 @@ type Guard interface {
 	Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error
 }
 
-// NewServerWith is like NewServer, but adds TLS and a guard. If c is nil, the server does not use TLS. If guard is nil, all calls are allowed.
-func NewServerWith(log *slog.Logger, metrics *Metrics, c *mtls.Credentials, guard Guard) *Server {
+// NewServer returns a gRPC server with the health and reflection services; Run starts it. The health service reports NOT_SERVING until
+// SetServing(true) is called. If log is nil, nothing is logged. If metrics is nil, no metrics are exported.
+// If c is nil, the server does not use TLS. If guard is nil, all calls are allowed.
+func NewServer(log *slog.Logger, metrics *Metrics, c *mtls.Credentials, guard Guard) *Server {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}

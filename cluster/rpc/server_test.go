@@ -45,11 +45,11 @@ func description() cluster.Description {
 		Level: 2, MaxLevel: 3, Documents: [fsm.DocumentKinds]uint64{7, 8}, Checkpoint: fsm.Checkpoint{Index: 5, Hash: 1<<64 - 1}}
 }
 
-func (n *node) ServeReadIndex(_ context.Context, clusterID string) (cluster.ReadIndex, error) {
+func (n *node) ServeReadIndex(_ context.Context, clusterID string, _ cluster.Reader) (cluster.ReadIndex, bool, error) {
 	if clusterID != "c" {
-		return cluster.ReadIndex{}, fmt.Errorf("cluster %q: %w", clusterID, cluster.ErrWrongCluster)
+		return cluster.ReadIndex{}, false, fmt.Errorf("cluster %q: %w", clusterID, cluster.ErrWrongCluster)
 	}
-	return cluster.ReadIndex{Index: 42, Term: 3}, n.err
+	return cluster.ReadIndex{Index: 42, Term: 3}, true, n.err
 }
 
 func (n *node) ServeTerm(clusterID string) (cluster.TermReport, error) {
@@ -95,7 +95,7 @@ func start(t testing.TB, addr string, n *node, log *slog.Logger, m *Metrics) (at
 			t.Fatalf("listen: %v", err)
 		}
 	}
-	s := NewServer(log, m)
+	s := NewServer(log, m, nil, nil)
 	peerv1.RegisterPeerServer(s, NewPeerService(n))
 	adminv1.RegisterAdminServer(s, n)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -114,7 +114,7 @@ func start(t testing.TB, addr string, n *node, log *slog.Logger, m *Metrics) (at
 
 func newPeers(t testing.TB) *Peers {
 	t.Helper()
-	p := NewPool()
+	p := NewPool(nil)
 	t.Cleanup(func() {
 		if err := p.Close(); err != nil {
 			t.Errorf("close pool: %v", err)
@@ -133,7 +133,7 @@ func timeout(t testing.TB) context.Context {
 func TestPeersAsk(t *testing.T) {
 	addr, _ := start(t, "127.0.0.1:0", &node{}, nil, nil)
 	p, ctx := newPeers(t), timeout(t)
-	if got, err := p.ReadIndex(ctx, addr, "c"); err != nil || got != (cluster.ReadIndex{Index: 42, Term: 3}) {
+	if got, _, err := p.ReadIndex(ctx, addr, "c", cluster.Reader{}); err != nil || got != (cluster.ReadIndex{Index: 42, Term: 3}) {
 		t.Errorf("read index %+v, %v", got, err)
 	}
 	if got, err := p.Term(ctx, addr, "c"); err != nil || got.NodeID != "id-1" || got.Term != 3 || got.Wall.UnixMilli() != 1234 {
@@ -157,39 +157,26 @@ type witness struct {
 	by cluster.Reader
 }
 
-func (w *witness) ServeReadIndexFor(_ context.Context, _ string, by cluster.Reader) (ri cluster.ReadIndex, proven bool, err error) {
+func (w *witness) ServeReadIndex(_ context.Context, _ string, by cluster.Reader) (ri cluster.ReadIndex, proven bool, err error) {
 	w.by = by
 	return cluster.ReadIndex{Index: 43, Term: 4}, false, nil
 }
 
-// TestReadIndexIsProvenUnlessAskedOtherwise asks a node as this version does and as the last one did, and asks a node of the last version.
-func TestReadIndexIsProvenUnlessAskedOtherwise(t *testing.T) {
-	by := cluster.Reader{NodeID: "id-2", LastIndex: 9}
-	for _, tc := range []struct {
-		name   string
-		node   Node
-		by     cluster.Reader
-		want   cluster.ReadIndex
-		proven bool
-	}{
-		{"new, new", &witness{node: &node{}}, by, cluster.ReadIndex{Index: 43, Term: 4}, false},
-		{"new, asked by old", &witness{node: &node{}}, cluster.Reader{}, cluster.ReadIndex{Index: 42, Term: 3}, true},
-		{"old, asked by new", &node{}, by, cluster.ReadIndex{Index: 42, Term: 3}, true},
-	} {
-		r, err := NewPeerService(tc.node).ReadIndex(timeout(t), &peerv1.ReadIndexRequest{ClusterId: "c", NodeId: tc.by.NodeID, LastIndex: tc.by.LastIndex})
-		if err != nil || r.GetIndex() != tc.want.Index || r.GetTerm() != tc.want.Term || r.GetUnproven() == tc.proven {
-			t.Errorf("%s: %v, %v", tc.name, r, err)
-		}
-		if w, ok := tc.node.(*witness); ok && w.by != tc.by {
-			t.Errorf("%s: the node was told of %+v, want %+v", tc.name, w.by, tc.by)
-		}
+func TestReadIndexNamesTheReaderAndMayBeUnproven(t *testing.T) {
+	w := &witness{node: &node{}}
+	r, err := NewPeerService(w).ReadIndex(timeout(t), &peerv1.ReadIndexRequest{ClusterId: "c", NodeId: "id-2", LastIndex: 9})
+	if err != nil || r.GetIndex() != 43 || r.GetTerm() != 4 || !r.GetUnproven() {
+		t.Errorf("%v, %v", r, err)
+	}
+	if want := (cluster.Reader{NodeID: "id-2", LastIndex: 9}); w.by != want {
+		t.Errorf("the node was told of %+v, want %+v", w.by, want)
 	}
 }
 
 func TestPeersOfAnotherClusterAreRefused(t *testing.T) {
 	addr, _ := start(t, "127.0.0.1:0", &node{}, nil, nil)
 	p, ctx := newPeers(t), timeout(t)
-	if _, err := p.ReadIndex(ctx, addr, "other"); !errors.Is(err, cluster.ErrWrongCluster) {
+	if _, _, err := p.ReadIndex(ctx, addr, "other", cluster.Reader{}); !errors.Is(err, cluster.ErrWrongCluster) {
 		t.Errorf("read index: %v, want ErrWrongCluster", err)
 	}
 	if _, err := p.Term(ctx, addr, "other"); !errors.Is(err, cluster.ErrWrongCluster) {
@@ -201,7 +188,7 @@ func TestErrorsOfPeersComeThrough(t *testing.T) {
 	addr, _ := start(t, "127.0.0.1:0", &node{err: cluster.ErrRemoved}, nil, nil)
 	p, ctx := newPeers(t), timeout(t)
 	for what, call := range map[string]func() error{
-		"read index": func() error { _, err := p.ReadIndex(ctx, addr, "c"); return err },
+		"read index": func() error { _, _, err := p.ReadIndex(ctx, addr, "c", cluster.Reader{}); return err },
 		"term":       func() error { _, err := p.Term(ctx, addr, "c"); return err },
 		"describe":   func() error { _, err := p.Describe(ctx, addr, false); return err },
 		"join":       func() error { _, err := p.Join(ctx, addr, cluster.JoinRequest{}); return err },
@@ -246,7 +233,7 @@ func TestPeerThatComesBackIsFound(t *testing.T) {
 }
 
 func TestPoolIsBoundedAndCloses(t *testing.T) {
-	p := NewPool()
+	p := NewPool(nil)
 	first, err := p.Conn("127.0.0.1:1")
 	errtest.Must(t, err)
 	if again, _ := p.Conn("127.0.0.1:1"); again != first {
@@ -272,7 +259,7 @@ func TestPoolIsBoundedAndCloses(t *testing.T) {
 func TestHealthAndReflection(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	errtest.Must(t, err)
-	s := NewServer(nil, nil)
+	s := NewServer(nil, nil, nil, nil)
 	ctx, cancel := context.WithCancel(timeout(t))
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(ctx, l) }()
@@ -313,7 +300,7 @@ func TestServerCountsAndLogsOnce(t *testing.T) {
 	if _, err := p.Describe(ctx, addr, false); status.Code(err) != codes.Internal {
 		t.Errorf("described: %v, want Internal", err)
 	}
-	if _, err := p.ReadIndex(ctx, addr, "other"); err == nil {
+	if _, _, err := p.ReadIndex(ctx, addr, "other", cluster.Reader{}); err == nil {
 		t.Error("read index of another cluster")
 	}
 	stop()
@@ -370,7 +357,7 @@ func TestRunTellsWhyItCannotServe(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	errtest.Must(t, err)
 	l.Close()
-	if err := NewServer(nil, nil).Run(timeout(t), l); !errors.Is(err, net.ErrClosed) {
+	if err := NewServer(nil, nil, nil, nil).Run(timeout(t), l); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("served on a closed listener: %v", err)
 	}
 }

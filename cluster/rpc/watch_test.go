@@ -13,7 +13,7 @@ import (
 // TestStopEndsHealthWatchers sees that a server that stops ends the watchers of its health itself, and does not wait for them.
 func TestStopEndsHealthWatchers(t *testing.T) {
 	addr, stop := start(t, "", &node{}, nil, nil)
-	pool := NewPool()
+	pool := NewPool(nil)
 	defer pool.Close()
 	conn, err := pool.Conn(addr)
 	errtest.Must(t, err)

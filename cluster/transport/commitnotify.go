@@ -175,20 +175,3 @@ func (d deaf) Close() error {
 
 // Addr returns an empty address, because the listener has no socket.
 func (deaf) Addr() net.Addr { return address("") }
-
-// Herald is the old name of CommitNotifier.
-//
-// Deprecated: Use CommitNotifier.
-type Herald = CommitNotifier
-
-// NewHerald is the old name of NewCommitNotifier.
-//
-// Deprecated: Use NewCommitNotifier.
-func NewHerald(l Leader, committed func() uint64, intercept func(raft.Transport) raft.Transport, log *slog.Logger, raftLog hclog.Logger) (*CommitNotifier, error) {
-	return NewCommitNotifier(l, committed, intercept, log, raftLog)
-}
-
-// Tell is the old name of Notify.
-//
-// Deprecated: Use Notify.
-func (c *CommitNotifier) Tell() { c.Notify() }

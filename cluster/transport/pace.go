@@ -124,7 +124,7 @@ func (p *paced) admit(rpc *raft.RPC) bool {
 		snapshot := *rpc
 		p.layer.begin(func() { p.passSnapshot(snapshot, req.Size) })
 		return false
-	case *raft.TimeoutNowRequest: // Raft would stand for election without asking for pre-votes; leaders of older versions may choose this node
+	case *raft.TimeoutNowRequest: // Raft would stand for election without asking for pre-votes
 		if !p.MayLead() {
 			rpc.Respond(&raft.TimeoutNowResponse{}, ErrRestoring)
 			return false

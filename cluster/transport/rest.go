@@ -10,7 +10,6 @@ import (
 // A leader without new entries repeats its commit index every 10 to 20 ms, because a follower may have lowered the index
 // (pace.go). These messages would be most of the work of an idle cluster. So a follower marks its answer to an unneeded
 // repetition, and the leader then pauses until its log grows. The mark is NoRetryBackoff, which Raft reads only in a refusal.
-// Older versions neither set nor read it.
 
 // RestFor reduces the traffic of an idle leader. If a follower has all entries and knows the commit index, the leader pauses
 // replication to that follower and sends only heartbeats. The argument d is the longest pause. Call RestFor before Raft starts. The

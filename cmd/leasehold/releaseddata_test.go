@@ -35,10 +35,21 @@ func storedData(t *testing.T) []string {
 	return data
 }
 
-// TestReleasedLogIsReplayed: the log of a release, applied to the older snapshot in its data directory, comes to exactly what the
+// isBelowFloor reports whether the data of a release must be converted.
+func isBelowFloor(t *testing.T, dir string) bool {
+	t.Helper()
+	saved, err := os.ReadFile(filepath.Join(dir, "snapshot"))
+	errtest.Must(t, err)
+	return errors.Is(fsm.CheckSnapshotLevel(bytes.NewReader(saved)), fsm.ErrOld)
+}
+
+// TestReleasedLogIsReplayed: the log of the last release, applied to the older snapshot in its data directory, comes to exactly what the
 // release saved at the newer one.
 func TestReleasedLogIsReplayed(t *testing.T) {
 	for _, dir := range storedData(t) {
+		if isBelowFloor(t, dir) {
+			continue
+		}
 		data := filepath.Join(t.TempDir(), "data")
 		errtest.Must(t, os.CopyFS(data, os.DirFS(filepath.Join(dir, "data"))))
 		log, err := raftlog.Reopen(filepath.Join(data, "raft.db"))
@@ -111,7 +122,11 @@ func TestReleasedDataOpens(t *testing.T) {
 					}
 					requireMembers(t, filepath.Join(dir, file), printed...)
 				}
-				if from == "data" { // a restored cluster has forgotten them, so that feeders begin anew
+				copies, err := filepath.Glob(filepath.Join(n.DataDir(), "before-recovery-*", "raft.db"))
+				if isConverted := from == "data" && isBelowFloor(t, dir); err != nil || isConverted != (len(copies) == 1) {
+					t.Errorf("copies of the old data: %q, %v", copies, err)
+				}
+				if from == "data" && len(copies) == 0 { // a restored or converted cluster has forgotten them, so that feeders begin anew
 					var now struct{ Sources []json.RawMessage }
 					errtest.Must(t, json.Unmarshal([]byte(clitest.JSONLines(t, n, "sources")[0]), &now))
 					requireMembers(t, filepath.Join(dir, "sources.json"), now.Sources...)

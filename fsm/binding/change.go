@@ -43,7 +43,7 @@ type Change struct {
 	Binding Binding
 	Link    *Link
 
-	// ClientID is the value of option 61 of the client that an End names. It may be empty, and must be empty below format level 14. It tells
+	// ClientID is the value of option 61 of the client that an End names. It may be empty. It tells
 	// two clients of a pair of servers apart if they have one hardware address.
 	ClientID []byte
 }

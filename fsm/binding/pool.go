@@ -84,16 +84,3 @@ type Pool struct {
 	Link   LinkID
 	Prefix netip.Prefix
 }
-
-// View4 is a View with the methods that DHCPv4 leasequery needs for negative answers. In these methods, the argument now is the current
-// cluster time.
-type View4 interface {
-	View
-	// Stated4 reports whether any IPv4 source has completed a resync. Until then the cluster cannot answer that a client has no lease.
-	Stated4() bool
-	// Vacancy returns the status of an IPv4 address, assuming that it has no active lease.
-	Vacancy(a netip.Addr, now Time) Vacancy
-	// AppendPools appends to dst the pools whose unleased addresses have the status Free. The pools are whole: leased addresses are not cut
-	// out. The pools are sorted by address, and do not overlap.
-	AppendPools(dst []Pool, now Time) []Pool
-}

@@ -10,7 +10,7 @@ import (
 )
 
 // The servers of one IPv4 source may have different pools, so each agent has its own definitions. Such a definition has a label that ends
-// with agentMark and the agent's name. From format level 10 on.
+// with agentMark and the agent's name.
 const agentMark = "\x00"
 
 func labelFor(agent, label string) string {

@@ -17,7 +17,7 @@ var ErrCorrupt = errors.New("corrupt table of links")
 // The binary form of a table. Numbers are unsigned varints; a text is its length and its octets; lists begin with their length. IPv4
 // addresses and prefixes are IPv4-mapped.
 //
-//	version       1 octet: 1; 2 after PreferProof; 3 after DeferMoves, which has all that 2 has; 4 for 3 while definitions are retired
+//	version       1 octet: 3, or 4 while definitions are retired. 1 and 2 are only read. Each version has all that the one before it has
 //	review        version 2: 0, or one more than the place from which on bindings are to be looked at
 //	links         a list, by number:
 //	  number      the link's number minus that of the link before it
@@ -31,7 +31,7 @@ var ErrCorrupt = errors.New("corrupt table of links")
 //	    stated    1 octet: 1 if the source has sent it since its last BeginSweep; version 4: 2 if it is retired; else 0
 //	    names     a list of texts, sorted
 //	    relays    a list of 16 octets, sorted
-//	    complete  version 2: 1 octet: 1 if it is complete, plus 2 if it has details, which it can from format level 10 on
+//	    complete  version 2: 1 octet: 1 if it is complete, plus 2 if it has details
 //	    pools     version 2: as prefixes
 //	    details   title and shared network as texts, and a list of address pools: twice 16 octets
 //	  due         version 4: how many at the front of leaving are retired
@@ -50,21 +50,15 @@ const (
 // AppendBinary appends the encoding of the link table to dst. Equal tables have equal encodings.
 func (t *Table) AppendBinary(dst []byte) []byte {
 	dst = slices.Grow(dst, t.links.n*(octetsOfPrefix+6)) // nearly all links of a large table have one prefix
-	version := byte(provenVersion)
-	if t.deferred {
-		version = deferredVersion
-	}
+	version := byte(deferredVersion)
 	names := slices.Sorted(maps.Keys(t.sources))
 	if slices.ContainsFunc(names, t.Retiring) {
 		version = retiringVersion
 	}
-	switch {
-	case !t.proven:
-		dst = append(dst, tableVersion)
-	case t.reviewing:
-		dst = binary.AppendUvarint(append(dst, version), t.review+1)
-	default:
-		dst = append(dst, version, 0)
+	if dst = append(dst, version); t.links.moving {
+		dst = binary.AppendUvarint(dst, t.review+1)
+	} else {
+		dst = append(dst, 0)
 	}
 	dst = binary.AppendUvarint(dst, uint64(t.links.n))
 	before := binding.LinkID(0)
@@ -81,22 +75,17 @@ func (t *Table) AppendBinary(dst []byte) []byte {
 		dst = appendText(dst, name)
 		dst = binary.AppendUvarint(dst, uint64(len(s.definitions)))
 		for _, label := range slices.Sorted(maps.Keys(s.definitions)) {
-			dst = s.definitions[label].appendBinary(dst, t.proven)
+			dst = s.definitions[label].appendBinary(dst)
 		}
 		if version == retiringVersion {
 			dst = binary.AppendUvarint(dst, uint64(s.due))
 		}
-		if t.proven {
-			dst = binary.AppendUvarint(dst, uint64(len(s.leaving)))
-			for _, d := range s.leaving {
-				dst = d.appendBinary(dst, true)
-			}
+		dst = binary.AppendUvarint(dst, uint64(len(s.leaving)))
+		for _, d := range s.leaving {
+			dst = d.appendBinary(dst)
 		}
 	}
-	if t.proven && t.deferred {
-		dst = t.appendFormer(appendBool(dst, t.again))
-	}
-	return dst
+	return t.appendFormer(appendBool(dst, t.again))
 }
 
 func (t *Table) appendFormer(dst []byte) []byte {
@@ -108,7 +97,7 @@ func (t *Table) appendFormer(dst []byte) []byte {
 	return dst
 }
 
-func (d *definition) appendBinary(dst []byte, proven bool) []byte {
+func (d *definition) appendBinary(dst []byte) []byte {
 	dst = binary.AppendUvarint(appendText(dst, d.label), uint64(d.link))
 	dst = binary.AppendUvarint(append(dst, byte(d.standing())), uint64(len(d.names)))
 	for _, n := range d.names {
@@ -119,16 +108,14 @@ func (d *definition) appendBinary(dst []byte, proven bool) []byte {
 		b := a.As16()
 		dst = append(dst, b[:]...)
 	}
-	if proven {
-		flags := len(dst)
-		dst = binary.AppendUvarint(appendBool(dst, d.complete), uint64(len(d.pools)))
-		for _, p := range d.pools {
-			dst = appendPrefix(dst, p)
-		}
-		if !d.details.equal(details{}) {
-			dst[flags] |= hasDetails
-			dst = d.appendTo(dst)
-		}
+	flags := len(dst)
+	dst = binary.AppendUvarint(appendBool(dst, d.complete), uint64(len(d.pools)))
+	for _, p := range d.pools {
+		dst = appendPrefix(dst, p)
+	}
+	if !d.details.equal(details{}) {
+		dst[flags] |= hasDetails
+		dst = d.appendTo(dst)
 	}
 	return dst
 }
@@ -150,15 +137,12 @@ func ParseTable(b []byte) (*Table, error) {
 	r := reader{rest: b, whole: len(b)}
 	t := New()
 	v := r.octet()
-	switch {
-	case r.err != nil || v == tableVersion:
-	case provenVersion <= v && v <= retiringVersion:
-		t.proven = true
-		if next := r.uvarint(); next > 0 {
-			t.reviewing, t.review = true, next-1
-		}
-	default:
+	if r.err == nil && (v < tableVersion || v > retiringVersion) {
 		r.fail("version %d, want %d to %d", v, tableVersion, retiringVersion)
+	}
+	review := uint64(1) // version 1 chose links by their names alone
+	if v >= provenVersion {
+		review = r.uvarint()
 	}
 	id := binding.LinkID(0)
 	for n := r.count(2 + octetsOfPrefix); n > 0 && r.err == nil; n-- {
@@ -174,8 +158,11 @@ func ParseTable(b []byte) (*Table, error) {
 		r.definitions(t, name, v)
 	}
 	t.reselects = false // reading the definitions is no change of them
+	t.forgetFormer()
+	if review > 0 {
+		t.Reviewed(review-1, true)
+	}
 	if v >= deferredVersion {
-		t.DeferMoves() // called last, so that reading the definitions does not count as a change of links
 		r.former(t)
 	}
 	if len(r.rest) > 0 {
@@ -213,7 +200,7 @@ func (r *reader) link(t *Table, before binding.LinkID) binding.LinkID {
 func (r *reader) definitions(t *Table, name string, version byte) {
 	before := ""
 	for n := r.count(5); n > 0 && r.err == nil; n-- {
-		d, as := r.definition(t, name)
+		d, as := r.definition(t, name, version)
 		switch {
 		case r.err != nil:
 			return
@@ -228,7 +215,7 @@ func (r *reader) definitions(t *Table, name string, version byte) {
 		t.replace(name, nil, d)
 		t.sources[name].enter(d, as)
 	}
-	if !t.proven {
+	if version < provenVersion {
 		return
 	}
 	s, due := t.sources[name], 0
@@ -236,7 +223,7 @@ func (r *reader) definitions(t *Table, name string, version byte) {
 		due = r.count(5)
 	}
 	for n := r.count(5); n > 0 && r.err == nil; n-- {
-		d, _ := r.definition(t, name)
+		d, _ := r.definition(t, name, version)
 		switch {
 		case r.err != nil:
 			return
@@ -253,7 +240,7 @@ func (r *reader) definitions(t *Table, name string, version byte) {
 	}
 }
 
-func (r *reader) definition(t *Table, source string) (*definition, standing) {
+func (r *reader) definition(t *Table, source string, version byte) (*definition, standing) {
 	d := &definition{label: r.text(), link: binding.LinkID(min(r.uvarint(), maxLink+1))}
 	as := standing(r.octet())
 	d.names = make([]string, r.count(1))
@@ -264,7 +251,7 @@ func (r *reader) definition(t *Table, source string) (*definition, standing) {
 	for i := range d.relays {
 		d.relays[i] = r.addr()
 	}
-	if t.proven {
+	if version >= provenVersion {
 		flags := r.octet()
 		d.complete, d.pools = flags&1 != 0, r.prefixes()
 		if flags&hasDetails != 0 {

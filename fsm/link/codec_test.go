@@ -34,7 +34,7 @@ func TestParseTableRefusesWhatIsCutOrChanged(t *testing.T) {
 		t.Errorf("an octet more: error %v, want ErrCorrupt", err)
 	}
 	for name, b := range map[string][]byte{
-		"another version":       {2, 0, 0},
+		"another version":       {5, 0, 0},
 		"a link without prefix": {1, 1, 1, 0, 0, 0},
 		"link number 0":         append(append([]byte{1, 1, 0, 0, 1}, make([]byte, octetsOfPrefix)...), 0),
 		"link number too high":  append(append([]byte{1, 1, 0xff, 0xff, 0xff, 0xff, 0xff, 1, 0, 1}, make([]byte, octetsOfPrefix)...), 0),
@@ -74,7 +74,6 @@ func FuzzParseTable(f *testing.F) {
 
 func TestDetailsAreStored(t *testing.T) {
 	table, ends := New(), addrs("2001:db8::1", "2001:db8::9")
-	table.PreferProof()
 	l := &binding.Link{Label: "subnet 1", Prefixes: prefixes("2001:db8::/64"), Complete: true}
 	table.Define("kea", l)
 	l.Title, l.SharedNetwork, l.AddressPools = "Harbour", "town", []binding.Range{{First: ends[0], Last: ends[1]}}

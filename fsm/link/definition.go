@@ -58,13 +58,11 @@ func (e Effect) None() bool { return !e.Changed }
 func (t *Table) Define(name string, l *binding.Link) Effect {
 	prefixes := canonical(l.Prefixes, comparePrefixes)
 	next := &definition{
-		label:  l.Label,
-		names:  canonical(l.Names, cmp.Compare[string]),
-		relays: canonical(l.Relays, netip.Addr.Compare),
-	}
-	if t.proven {
-		next.extent = extent{canonical(l.Pools, comparePrefixes), l.Complete}
-		next.details = details{l.Title, l.SharedNetwork, binding.MergeRanges(l.AddressPools)}
+		label:   l.Label,
+		names:   canonical(l.Names, cmp.Compare[string]),
+		relays:  canonical(l.Relays, netip.Addr.Compare),
+		extent:  extent{canonical(l.Pools, comparePrefixes), l.Complete},
+		details: details{l.Title, l.SharedNetwork, binding.MergeRanges(l.AddressPools)},
 	}
 	old := t.definition(name, l.Label)
 	if old != nil && slices.Equal(t.links.Prefixes(old.link), prefixes) &&
@@ -158,9 +156,8 @@ func (t *Table) refer(e *Effect, name string, s *source, d *definition) {
 		for p := range t.links.record(d.link).prefixes {
 			t.yield(&t.others, p, d.link)
 			t.addFormerHolders(p)
-			if t.claim(&t.configured, p, d.link) || t.proven {
-				e.Prefixes = append(e.Prefixes, p)
-			}
+			t.claim(&t.configured, p, d.link)
+			e.Prefixes = append(e.Prefixes, p)
 		}
 	}
 	at, _ := slices.BinarySearchFunc(refs, reference{name, d}, referenceOrder)
@@ -182,9 +179,8 @@ func (t *Table) forget(e *Effect, name string, s *source, d *definition) {
 	if t.defined[d.link] = refs; len(refs) == 0 {
 		delete(t.defined, d.link)
 		for p := range t.links.record(d.link).prefixes {
-			if t.yield(&t.configured, p, d.link) || t.proven {
-				e.Prefixes = append(e.Prefixes, p)
-			}
+			t.yield(&t.configured, p, d.link)
+			e.Prefixes = append(e.Prefixes, p)
 			t.claim(&t.others, p, d.link)
 		}
 	}

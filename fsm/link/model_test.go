@@ -17,7 +17,6 @@ import (
 type model struct {
 	definitions map[reportedAs]binding.Link
 	records     map[string]int // client records by identity
-	proven      bool           // what a binding proves goes before its source's name for the link
 }
 
 // reportedAs is whose a definition is. What a source has replaced while it states its links again has a number of its own, until
@@ -32,7 +31,7 @@ func newModel() *model {
 }
 
 func (m *model) clone() *model {
-	return &model{definitions: maps.Clone(m.definitions), records: maps.Clone(m.records), proven: m.proven}
+	return &model{definitions: maps.Clone(m.definitions), records: maps.Clone(m.records)}
 }
 
 // canonical is all definitions in a form in which equal ones look equal.
@@ -123,11 +122,8 @@ func (m *model) listing(a netip.Addr) []string {
 
 // define puts a definition in place of another; leaves tells whether the other stays until the source has stated all its links.
 func (m *model) define(source string, l binding.Link, leaves bool) {
-	if !m.proven {
-		l.Pools, l.Complete = nil, false
-	}
 	as := reportedAs{source: source, label: l.Label}
-	if old, known := m.definitions[as]; known && leaves && m.proven && identityOfSet(old.Prefixes...) != identityOfSet(l.Prefixes...) {
+	if old, known := m.definitions[as]; known && leaves && identityOfSet(old.Prefixes...) != identityOfSet(l.Prefixes...) {
 		old.Names = nil
 		left := as
 		for at, x := range m.definitions {
@@ -192,15 +188,13 @@ func (m *model) home(f Facts, anchor string) string {
 	if l.Label != "" && len(f.Name) > 0 {
 		named = identityOfSet(l.Prefixes...)
 	}
-	if m.proven {
-		switch links := m.proof(f); {
-		case slices.Contains(links, named):
-			return named
-		case len(links) > 0:
-			return links[0]
-		case l.Complete && (!f.Delegated || f.LinkAddress.IsValid()):
-			named = ""
-		}
+	switch links := m.proof(f); {
+	case slices.Contains(links, named):
+		return named
+	case len(links) > 0:
+		return links[0]
+	case l.Complete && (!f.Delegated || f.LinkAddress.IsValid()):
+		named = ""
 	}
 	if named != "" {
 		return named

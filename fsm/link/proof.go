@@ -17,16 +17,6 @@ func (x extent) equal(y extent) bool {
 	return x.complete == y.complete && slices.Equal(x.pools, y.pools)
 }
 
-// PreferProof enables the rule of format level 6 for choosing the link of a binding. Home then prefers the binding's address, relay and
-// pool to the link name that the source sends. From then on, the table also stores the pools of link definitions. PreferProof also requests
-// a check of the link of every stored binding: see Review.
-func (t *Table) PreferProof() {
-	if !t.proven {
-		t.proven, t.homes = true, nil
-		t.ReviewAgain()
-	}
-}
-
 // proof returns the configured link that the binding's address, relay or pool points to, or 0 if there is none. If several links fit, it
 // prefers the link that the source names.
 func (t *Table) proof(f Facts, named binding.LinkID) binding.LinkID {

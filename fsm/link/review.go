@@ -9,25 +9,15 @@ import (
 
 // A review looks at all bindings, a part at a time, and moves those that belong on another link.
 //
-// After DeferMoves, only a review moves bindings when a definition changes. Until the review ends, bindings may be on a link that their
+// Only a review moves bindings when a definition changes. Until the review ends, bindings may be on a link that their
 // link-address no longer selects. A relay that queries meanwhile must still get these bindings. So during a review, a link-address also
 // selects the links that it selected before the change.
 
-// DeferMoves enables the rule of format level 7 for changes of link definitions. After such a change, a review (see Review) moves bindings
-// to their new links, a part at a time. Until the review ends, Select also returns the links that a link-address selected before the
-// change.
-func (t *Table) DeferMoves() {
-	if !t.deferred {
-		t.deferred = true
-		t.setReviewing(t.reviewing)
-	}
-}
-
-// ReviewAgain requests a review: a scan of all bindings that moves each binding to its correct link. If DeferMoves was called and a review
+// ReviewAgain requests a review: a scan of all bindings that moves each binding to its correct link. If a review
 // is running, the new review starts after the running one ends. Otherwise frequent changes could restart the review so often that it never
 // reaches the last bindings.
 func (t *Table) ReviewAgain() {
-	if t.deferred && t.review > 0 {
+	if t.review > 0 {
 		t.again = true
 		return
 	}
@@ -37,7 +27,7 @@ func (t *Table) ReviewAgain() {
 
 // Review returns the position in the store at which the review continues. A review is a scan of all bindings that moves each binding to its
 // correct link. The result due is false if no review is pending.
-func (t *Table) Review() (from uint64, due bool) { return t.review, t.reviewing }
+func (t *Table) Review() (from uint64, due bool) { return t.review, t.links.moving }
 
 // Reviewed records the progress of the review (see Review). If the argument more is true, the review continues at the store position in the
 // argument next. Otherwise the review is complete.
@@ -52,25 +42,27 @@ func (t *Table) Reviewed(next uint64, more bool) {
 	t.review, t.again = 0, false
 }
 
-// Moving reports whether some bindings may still be on the wrong link after a change of link definitions. It always returns false until
-// Table.DeferMoves is called.
+// Moving reports whether some bindings may still be on the wrong link after a change of link definitions.
 func (l *Links) Moving() bool { return l.moving }
 
 // setReviewing notes whether a review is due. At its end the former links are forgotten.
 func (t *Table) setReviewing(due bool) {
-	t.reviewing = due
-	if moving := due && t.deferred; moving != t.links.moving {
-		t.links.moving, t.taken = moving, nil
+	if due != t.links.moving {
+		t.links.moving, t.taken = due, nil
 		t.changes++
-		if !moving {
-			t.links.former, t.former = newPrefixMap[*linkList](), map[binding.LinkID][]netip.Prefix{}
+		if !due {
+			t.forgetFormer()
 		}
 	}
 }
 
+func (t *Table) forgetFormer() {
+	t.links.former, t.former = newPrefixMap[*linkList](), map[binding.LinkID][]netip.Prefix{}
+}
+
 // addFormer notes that the link-addresses in p no longer select a link, which may still have their bindings.
 func (t *Table) addFormer(p netip.Prefix, id binding.LinkID) {
-	if t.deferred && *t.records.at(id) > 0 {
+	if *t.records.at(id) > 0 {
 		t.setFormer(p, id)
 	}
 	t.reselect(p.Addr(), id)
@@ -98,10 +90,8 @@ func (t *Table) setFormer(p netip.Prefix, id binding.LinkID) {
 
 // addFormerHolders notes which links the link-addresses in p select, before a link that has p is configured.
 func (t *Table) addFormerHolders(p netip.Prefix) {
-	if t.deferred {
-		for _, id := range t.links.holding(nil, keyOf(p)) {
-			t.addFormer(p, id)
-		}
+	for _, id := range t.links.holding(nil, keyOf(p)) {
+		t.addFormer(p, id)
 	}
 }
 

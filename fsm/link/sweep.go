@@ -162,7 +162,7 @@ func (t *Table) RemoveRetired(name string, limit int) (e Effect, left int) {
 // leave keeps the old link of a label configured until the source has sent all its links. The labels may only have shifted from one link to
 // the next. Without leave, the bindings of such links would move away and back.
 func (t *Table) leave(e *Effect, name string, s *source, old, next *definition) {
-	if !t.proven || old.standing() != unstated || old.link == next.link {
+	if old.standing() != unstated || old.link == next.link {
 		return
 	}
 	d := &definition{label: old.label, link: old.link, relays: old.relays, extent: old.extent}

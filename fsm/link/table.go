@@ -19,11 +19,8 @@ type Table struct {
 	configured claims // prefixes of links that a source defines
 	others     claims // prefixes of all other links
 
-	proven    bool   // see PreferProof
-	reviewing bool   // see Review
 	review    uint64 // the position that Review returns
 	again     bool   // whether another review follows this one
-	deferred  bool   // see DeferMoves
 	reselects bool   // see TakeReselection
 	pools     claims // pools of delegated prefixes of links that a source defines
 	pool      prefixLinks

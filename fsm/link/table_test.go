@@ -145,7 +145,7 @@ func (m *machine) changed(t *rapid.T, before *model, e Effect) {
 					return p.Contains(f.LinkAddress)
 				}
 				return p.Contains(f.Prefix.Addr())
-			}) || m.model.proven && !f.Delegated && slices.ContainsFunc(e.Prefixes, func(p netip.Prefix) bool { return p.Contains(f.Prefix.Addr()) })
+			}) || !f.Delegated && slices.ContainsFunc(e.Prefixes, func(p netip.Prefix) bool { return p.Contains(f.Prefix.Addr()) })
 			pooled := f.Delegated && slices.ContainsFunc(e.Pools, func(p netip.Prefix) bool { return p.Contains(f.Prefix.Addr()) })
 			if !named && !relayed && !held && !pooled {
 				t.Fatalf("%+v moved from %v to %v, which the effect %+v does not tell", f, prefixesOf(was), prefixesOf(is), e)
@@ -282,10 +282,6 @@ func (m *machine) actions() map[string]func(*rapid.T) {
 				delete(m.model.records, identity)
 			}
 		},
-		"prefer proof": func(*rapid.T) {
-			m.table.PreferProof()
-			m.model.proven = true
-		},
 		"keep a snapshot": func(t *rapid.T) {
 			l := m.table.Snapshot()
 			m.kept = append(m.kept, kept{l, looks(l)})
@@ -340,12 +336,8 @@ func TestOrderOfSourcesDoesNotMatter(t *testing.T) {
 			return news{link: drawLink().Draw(t, "link"), remove: rapid.IntRange(0, 3).Draw(t, "remove") == 0}
 		}), 0, 6)
 		a, b := draw.Draw(t, "news of a"), draw.Draw(t, "news of b")
-		proven := rapid.Bool().Draw(t, "proven")
 		homes := func(mix []bool) []string {
 			table, left := New(), [2][]news{a, b}
-			if proven {
-				table.PreferProof()
-			}
 			facts := allFacts()
 			for _, second := range append(mix, slices.Repeat([]bool{false, true}, len(a)+len(b))...) {
 				from := 0

@@ -11,75 +11,10 @@ import (
 	"github.com/leasehold/leasehold/internal/prefetch"
 )
 
-// Changes iterates over the IPv6 clients that have changed after a given change. The clients are sorted as in answers: by link, then by
-// client. Changes is used for the catch-up phase of active leasequery (RFC 7653 8.4), and for bulk queries with a time range. Each client
-// is returned with all its entries, including ended ones, even if the client has no active binding. Pages of the store without changes are
-// skipped.
-//
-// The clients are not in the order of their changes. So a reader that is interrupted must start again from the same change number.
-type Changes struct {
-	cursor Cursor
-	after  uint64
-	newest uint64
-	begun  bool
-}
-
-// Changes returns an iterator over the clients that have a change with a higher number than the argument. The argument 0 selects all
-// clients. Change numbers grow in the order of the log. ChangeAt converts a time to a change number.
-func (v *View) Changes(after uint64) *Changes {
-	return &Changes{cursor: Cursor{st: v.state}, after: after}
-}
-
-// ChangeAt converts the cluster time t to a change number for View.Changes. All changes made at t or later have a higher number than the
+// ChangeAt converts the cluster time t to a change number. All changes made at t or later have a higher number than the
 // result. No earlier change has a higher number.
 func ChangeAt(t binding.Time) uint64 {
 	return binding.ChangesFrom(t)
-}
-
-// Newest returns the highest change number of the current client: the client from the last call of Next.
-func (c *Changes) Newest() uint64 { return c.newest }
-
-// Next stores the next changed client in *out. It returns false if there are no more clients.
-func (c *Changes) Next(out *binding.Client) bool {
-	p := &c.cursor.path
-	st := c.cursor.st
-	if !c.begun {
-		c.begun = true
-		if !p.Seek(st.table.Clients.Root, st.table.Clients.Height, &record.Key{}) {
-			return false
-		}
-	}
-	for p.Page != nil {
-		if p.Page.Newest() <= c.after && !p.NextChanged(c.after) || !p.Settle() {
-			return false
-		}
-		if p.Page.Newest() <= c.after {
-			continue
-		}
-		if _, newest := p.Record().Bounds(0); newest <= c.after || p.Record().Family() != binding.IPv6 {
-			p.Slot++
-			if !p.Settle() {
-				return false
-			}
-			continue
-		}
-		place, duid := p.Place(), p.Record().DUID()
-		p.Seek(st.table.Clients.Root, st.table.Clients.Height, &record.Key{Place: place, DUID: duid}) // a client begins with its first record
-		p.Settle()
-		c.newest = c.newestOf(place, duid)
-		c.cursor.fill(out)
-		return true
-	}
-	return false
-}
-
-// newestOf is the newest change of the client that the walk is at.
-func (c *Changes) newestOf(place uint64, duid []byte) (newest uint64) {
-	for p, ok := c.cursor.path, true; ok && p.IsAt(p.Slot, place, duid); ok = p.Next() {
-		_, m := p.Record().Bounds(0)
-		newest = max(newest, m)
-	}
-	return newest
 }
 
 var _ binding.History = (*View)(nil)
@@ -89,7 +24,7 @@ var _ binding.History = (*View)(nil)
 func (v *View) LinksChanged() uint64 { return v.linksChanged }
 
 // Reselected returns when a link definition last made a link-address select or no longer select a link with clients. It is the same on
-// every node. It is 0 if that has not happened since format level 10 began.
+// every node. It is 0 if that has never happened.
 func (v *View) Reselected() binding.Time { return v.reselected }
 
 // LinkOf returns the link on which a change was made.

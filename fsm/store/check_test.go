@@ -49,6 +49,9 @@ func sameClients(v *store.View, what string, order map[[2]string]int, got []stor
 	return nil
 }
 
+// everyClient walks over the IPv6 clients, with their ends.
+func everyClient(v *store.View) binding.Cursor { return v.Select(binding.Query{Ended: true}) }
+
 func isLive(b *held) bool { return b.state == binding.Active }
 
 // clientOrder is the place of each client in the one order.
@@ -62,7 +65,7 @@ func clientOrder(all []storetest.Shown) map[[2]string]int {
 
 // checkAll compares all clients and all their entries with the model.
 func checkAll(v *store.View, m *model) error {
-	all := storetest.Collect(v, v.Changes(0))
+	all := storetest.Collect(v, everyClient(v))
 	return sameClients(v, "all", clientOrder(all), all, m.clients(func(*held) bool { return true }))
 }
 
@@ -71,7 +74,7 @@ func check(v *store.View, m *model) error {
 	if err := checkAll(v, m); err != nil {
 		return err
 	}
-	order := clientOrder(storetest.Collect(v, v.Changes(0)))
+	order := clientOrder(storetest.Collect(v, everyClient(v)))
 	ask := func(what string, q binding.Query, match func(*held) bool) error {
 		return sameClients(v, what, order, storetest.Collect(v, v.Select(q)), m.clients(func(b *held) bool { return isLive(b) && match(b) }))
 	}
@@ -87,11 +90,8 @@ func check(v *store.View, m *model) error {
 	if v.Len() != live {
 		return fmt.Errorf("%d bindings, model has %d", v.Len(), live)
 	}
-	if v.HistorySince() != m.since {
-		return fmt.Errorf("history since %d, model says %d", v.HistorySince(), m.since)
-	}
 	for _, at := range []binding.Time{0, m.clock - 15_000, m.clock, m.clock + 1} {
-		got := storetest.Collect(v, v.Changes(store.ChangeAt(at)))
+		got := storetest.Collect(v, v.Select(binding.Query{Ended: true, ChangedAfter: store.ChangeAt(at)}))
 		if err := sameClients(v, fmt.Sprintf("changed since %d", at), order, got, m.clients(func(b *held) bool { return b.changed >= at })); err != nil {
 			return err
 		}

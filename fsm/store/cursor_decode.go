@@ -73,7 +73,7 @@ func (c *Cursor) unpack(r record.Record, out *binding.Client) (matched bool) {
 		e.Kind, e.State, e.IAID, e.Preferred, e.Valid = p.Kind(), p.State(), p.IAID(), p.Preferred(), p.Valid()
 		if p.IPv4() {
 			e.Prefix, e.Preferred = netip.PrefixFrom(netip.AddrFrom4([4]byte(p[record.EntryHead:])), record.IPv4Bits), e.Valid
-			if p.HasOtherClaims() && c.st.sources.Level.ClaimsPerServer {
+			if p.HasOtherClaims() {
 				c.readClaims(r, p, e)
 			}
 		} else {
@@ -99,7 +99,7 @@ func (c *Cursor) unpack(r record.Record, out *binding.Client) (matched bool) {
 func (c *Cursor) readClaims(r record.Record, p record.Packed, e *binding.Entry) {
 	sources := &c.st.sources
 	e.OtherExpiry = r.OtherExpiry(p)
-	if e.OtherExpiry != 0 && sources.Level.KeepsNewer && e.State == binding.Active && p.Expiry() < sources.Clock+record.AgeSlack {
+	if e.OtherExpiry != 0 && e.State == binding.Active && p.Expiry() < sources.Clock+record.AgeSlack {
 		stored := r.Unpack(p)
 		e.Valid = sources.At(stored.Source).ClaimedLifetime(&stored, sources.Clock)
 		e.Preferred = e.Valid

@@ -12,9 +12,8 @@ var (
 )
 
 const (
-	DefaultHistory = defaultHistory
-	PlainRoom      = plainRoom
-	PrefixOption   = prefixOption
+	PlainRoom    = plainRoom
+	PrefixOption = prefixOption
 )
 
 func (v *View) Hasher() record.Hasher { return v.table.Hash }

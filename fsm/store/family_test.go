@@ -130,7 +130,7 @@ func compareFamily(t *rapid.T, both, own *store.View, f binding.Family) {
 		}
 	}
 	if f == binding.IPv6 {
-		if d := gocmp.Diff(sorted(own, own.Changes(0)), sorted(both, both.Changes(0))); d != "" {
+		if d := gocmp.Diff(sorted(own, everyClient(own)), sorted(both, everyClient(both))); d != "" {
 			t.Fatalf("changes (-alone +with IPv4):\n%s", d)
 		}
 	}

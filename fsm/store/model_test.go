@@ -10,25 +10,14 @@ import (
 	"github.com/leasehold/leasehold/fsm/link"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 )
 
-// model is the store as one would write it down to be sure: lists, and a scan for everything.
+// model is the store as a list, with a scan for everything. It does not know which report wins: package rules has the tests for that.
 type model struct {
-	bindings []*held // in force and ended
-	links    *link.Table
-	sources  map[string]*modelSource
-	seq      int
+	bindings []*held     // in force and ended
+	links    *link.Table // gets the same definitions as the store
 	clock    binding.Time
-	history  binding.Time
-	since    binding.Time
-	keepLast bool // ends that no source reports keep the last transaction
-	revive   bool // anybody may state what was swept
-	silent   bool // an expiry is no news of the client
-}
-
-type modelSource struct {
-	gen                        int
-	resyncing, sweeping, links bool
 }
 
 // held is a binding of the model, or an end of one.
@@ -37,22 +26,26 @@ type held struct {
 	source  string
 	state   binding.State
 	home    string // identity of its link
-	seq     int    // order of changes
+	change  uint64
 	changed binding.Time
-	until   binding.Time
-	own     bool // of an end: no source reported it, and it has kept the last transaction
-	gen     int
 }
 
-func newModel() *model {
-	return &model{links: link.New(), sources: map[string]*modelSource{}, history: binding.Time(store.DefaultHistory.Milliseconds())}
-}
+func newModel() *model { return &model{links: link.New()} }
 
-func (m *model) source(name string) *modelSource {
-	if m.sources[name] == nil {
-		m.sources[name] = &modelSource{}
-	}
-	return m.sources[name]
+// load copies the store's records, without any index or cursor.
+func (m *model) load(s *store.Store) {
+	v := s.View()
+	defer v.Release()
+	m.bindings = nil
+	storetest.Table(s).Walk(&record.EntryKey{}, func(place uint64, r record.Record, p record.Packed) bool {
+		e := r.Unpack(p)
+		b := binding.Binding{Kind: e.Kind, Prefix: netip.PrefixFrom(netip.AddrFrom16(e.Octets), int(e.Bits)), DUID: bytes.Clone(r.DUID()), IAID: e.IAID,
+			Preferred: e.Preferred, Valid: e.Valid, LastTransaction: e.LastTransaction,
+			Chain: bytes.Clone(e.Chain), LinkName: bytes.Clone(e.LinkName), Options: bytes.Clone(e.Options)}
+		m.bindings = append(m.bindings, &held{Binding: b, source: v.SourceName(e.Source), state: e.State,
+			home: string(v.Links().Identity(record.LinkOf(place))), change: e.Change, changed: binding.ChangeTime(e.Change)})
+		return true
+	})
 }
 
 func (m *model) live(k binding.Key) *held {
@@ -62,20 +55,6 @@ func (m *model) live(k binding.Key) *held {
 		}
 	}
 	return nil
-}
-
-// known is the binding in force or the newest end.
-func (m *model) known(k binding.Key) *held {
-	if b := m.live(k); b != nil {
-		return b
-	}
-	var newest *held
-	for _, b := range m.bindings {
-		if b.Key() == k && b.state != binding.Moved && (newest == nil || b.seq > newest.seq) {
-			newest = b
-		}
-	}
-	return newest
 }
 
 func (m *model) homeID(b *held) binding.LinkID {
@@ -103,176 +82,6 @@ func (m *model) homeOf(b *held) string {
 	return string(m.links.Snapshot().Identity(id))
 }
 
-func (m *model) drop(b *held) {
-	m.bindings = slices.DeleteFunc(m.bindings, func(x *held) bool { return x == b })
-}
-
-// supersede forgets ends that b's news replaces.
-func (m *model) supersede(b *held) {
-	m.bindings = slices.DeleteFunc(m.bindings, func(x *held) bool {
-		return x.state != binding.Active && x.home == b.home && bytes.Equal(x.DUID, b.DUID) && x.Key() == b.Key() &&
-			bytes.Equal(x.Chain, b.Chain)
-	})
-}
-
-func (m *model) next() int {
-	m.seq++
-	return m.seq
-}
-
-// ofOwn is the time of an end that no source reports.
-const ofOwn = binding.Time(-1)
-
-func (m *model) finish(b *held, reason binding.State, at binding.Time) *held {
-	e := *b
-	m.drop(b)
-	expiry, ends := binding.Expiry(b.Valid, b.LastTransaction)
-	if !ends {
-		expiry = record.Never
-	}
-	if reason != binding.Moved && expiry > m.clock {
-		e.until = min(expiry, m.clock+24*3600*1000)
-	}
-	e.state, e.LastTransaction, e.seq, e.changed = reason, at, m.next(), m.clock
-	if at == ofOwn {
-		if e.LastTransaction = m.clock; m.keepLast {
-			e.LastTransaction, e.own = b.LastTransaction, true
-		}
-	}
-	m.supersede(&e)
-	m.bindings = append(m.bindings, &e)
-	return &e
-}
-
-// settle moves every binding to where it belongs.
-func (m *model) settle() {
-	for _, b := range slices.Clone(m.bindings) {
-		if b.state != binding.Active {
-			continue
-		}
-		if home := m.homeOf(b); home != b.home {
-			if src := m.sources[b.source]; m.silent && src.sweeping && b.gen != src.gen {
-				m.finish(b, binding.Swept, ofOwn)
-				continue
-			}
-			moved := *b
-			m.finish(b, binding.Moved, ofOwn)
-			moved.home, moved.seq, moved.changed = home, m.next(), m.clock
-			m.supersede(&moved)
-			m.bindings = append(m.bindings, &moved)
-		}
-	}
-}
-
-func (m *model) wins(e binding.Event, expiry bool, source string, lt binding.Time, old *held) bool {
-	known := old.LastTransaction
-	if old.own && !(m.silent && old.state == binding.Expired) {
-		known = old.changed
-	}
-	return binding.News{Event: e, Expiry: expiry, SameSource: source == old.source, Age: binding.CompareAge(lt, known),
-		Ended: old.state != binding.Active, Swept: m.revive && old.state == binding.Swept, Higher: source > old.source}.Wins()
-}
-
-func (m *model) apply(source string, c *binding.Change) {
-	src := m.source(source)
-	switch c.Event {
-	case binding.DefineLink:
-		m.links.Define(source, c.Link)
-	case binding.RemoveLink:
-		m.links.Remove(source, c.Link.Label)
-	case binding.End:
-		b := &c.Binding
-		old := m.live(b.Key())
-		expiry := m.silent && c.Reason == binding.Expired
-		if old == nil || len(b.DUID) > 0 && (!bytes.Equal(b.DUID, old.DUID) || b.IAID != old.IAID) ||
-			!m.wins(binding.End, expiry, source, b.LastTransaction, old) {
-			return
-		}
-		if expiry {
-			m.finish(old, c.Reason, ofOwn)
-		} else {
-			m.finish(old, c.Reason, b.LastTransaction).source = source
-		}
-	case binding.Upsert:
-		m.upsert(source, src, &c.Binding)
-	}
-	m.settle()
-}
-
-func (m *model) upsert(source string, src *modelSource, b *binding.Binding) {
-	n := &held{Binding: *b, source: source, gen: src.gen, changed: m.clock}
-	old := m.known(b.Key())
-	if old != nil && !m.wins(binding.Upsert, false, source, b.LastTransaction, old) {
-		return
-	}
-	n.home = m.homeOf(n)
-	if old != nil && old.state == binding.Active {
-		same := bytes.Equal(old.DUID, b.DUID) && old.IAID == b.IAID && old.Kind == b.Kind
-		switch {
-		case same && source == old.source && old.Stamp == b.Stamp && old.Preferred == b.Preferred && old.Valid == b.Valid &&
-			bytes.Equal(old.Chain, b.Chain) && bytes.Equal(old.LinkName, b.LinkName) && bytes.Equal(old.Options, b.Options):
-			old.gen = src.gen
-			return
-		case !same:
-			m.finish(old, binding.Reassigned, ofOwn)
-		case !bytes.Equal(old.Chain, b.Chain) || old.home != n.home:
-			m.finish(old, binding.Moved, ofOwn)
-		default:
-			m.drop(old)
-		}
-	}
-	n.seq = m.next()
-	m.supersede(n)
-	m.bindings = append(m.bindings, n)
-}
-
-func (m *model) due(b *held) binding.Time {
-	if b.state != binding.Active {
-		return max(b.changed+m.history, b.until)
-	}
-	if at, ok := binding.Expiry(b.Valid, b.LastTransaction); ok {
-		return at
-	}
-	return record.Never
-}
-
-// tended does what the store said it did of one thing that was due: rank orders the clients as the store does, and gone tells
-// whether the store no longer has a binding in force.
-func (m *model) tended(c store.Counts, rank func(*held) int, gone func(*held) bool) {
-	var found *held
-	for _, b := range m.bindings {
-		switch src := m.sources[b.source]; {
-		case c.Swept > 0:
-			if b.state == binding.Active && src.sweeping && b.gen != src.gen && gone(b) && (found == nil || b.Kind != binding.PD) {
-				found = b // an address before the prefixes on its link
-			}
-		case c.Expired+c.Pruned > 0 && m.due(b) <= m.clock:
-			if found == nil || cmp.Or(cmp.Compare(rank(b), rank(found)), compareHeld(b, found)) < 0 {
-				found = b
-			}
-		}
-	}
-	switch {
-	case found == nil:
-	case c.Swept > 0:
-		m.finish(found, binding.Swept, ofOwn)
-	case found.state != binding.Active:
-		m.since = max(m.since, found.changed+1)
-		m.drop(found)
-	default:
-		m.finish(found, binding.Expired, ofOwn)
-	}
-	m.settle()
-}
-
-// idle tells whether nothing is due.
-func (m *model) idle() bool {
-	return !slices.ContainsFunc(m.bindings, func(b *held) bool {
-		src := m.sources[b.source]
-		return m.due(b) <= m.clock || b.state == binding.Active && src.sweeping && b.gen != src.gen
-	})
-}
-
 // clients groups the bindings; only clients that have an entry for which match is true.
 func (m *model) clients(match func(*held) bool) map[[2]string][]*held {
 	out := map[[2]string][]*held{}
@@ -296,7 +105,7 @@ func (m *model) clients(match func(*held) bool) map[[2]string][]*held {
 // compareHeld orders a client's entries.
 func compareHeld(x, y *held) int {
 	return cmp.Or(cmp.Compare(x.Kind, y.Kind), x.Prefix.Addr().Compare(y.Prefix.Addr()),
-		cmp.Compare(x.Prefix.Bits(), y.Prefix.Bits()), cmp.Compare(min(x.state, 1), min(y.state, 1)), cmp.Compare(x.seq, y.seq))
+		cmp.Compare(x.Prefix.Bits(), y.Prefix.Bits()), cmp.Compare(min(x.state, 1), min(y.state, 1)), cmp.Compare(x.change, y.change))
 }
 
 // configured is the identities of the links that are defined.

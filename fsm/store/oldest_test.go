@@ -23,7 +23,7 @@ import (
 func allMarks(v *store.View) (marks []binding.Mark, due map[binding.Mark]bool) {
 	due = map[binding.Mark]bool{}
 	var c binding.Client
-	for w := v.Changes(0); w.Next(&c); {
+	for w := everyClient(v); w.Next(&c); {
 		newest := map[string]binding.Mark{}
 		for _, e := range c.Entries {
 			m := binding.Mark{Change: e.Change, Place: record.PlaceOf(c.Link, v.Hasher().Of(c.DUID))}
@@ -80,7 +80,7 @@ func checkOldest(v *store.View, room int) error {
 // checkAt asks for every entry by its mark, and for marks that there are not.
 func checkAt(v *store.View) error {
 	var c, got binding.Client
-	for w := v.Changes(0); w.Next(&c); {
+	for w := everyClient(v); w.Next(&c); {
 		for _, e := range c.Entries {
 			m := binding.Mark{Change: e.Change, Place: record.PlaceOf(c.Link, v.Hasher().Of(c.DUID))}
 			if !v.At(m, &got) {
@@ -106,10 +106,10 @@ func checkAt(v *store.View) error {
 func checkSince(v *store.View) error {
 	clients := map[uint64]int{}
 	var c, got binding.Client
-	for w := v.Changes(0); w.Next(&c); {
+	for w := everyClient(v); w.Next(&c); {
 		clients[record.PlaceOf(c.Link, v.Hasher().Of(c.DUID))]++
 	}
-	for w := v.Changes(0); w.Next(&c); {
+	for w := everyClient(v); w.Next(&c); {
 		m := binding.Mark{Place: record.PlaceOf(c.Link, v.Hasher().Of(c.DUID))}
 		got.DUID = c.DUID
 		if alone := v.Since(m, &got); alone != (clients[m.Place] == 1) || got.Link != c.Link || !slices.EqualFunc(got.Entries, c.Entries, sameEntry) {
@@ -143,12 +143,12 @@ func sameEntry(x, y binding.Entry) bool {
 
 // checkEnded asks by everything there is, with ends.
 func checkEnded(v *store.View) error {
-	everything := storetest.Collect(v, v.Changes(0))
+	everything := storetest.Collect(v, everyClient(v))
 	order := clientOrder(everything)
 	for _, q := range endedQueries() {
 		var want []storetest.Shown
 		var c binding.Client
-		for w := v.Changes(0); w.Next(&c); {
+		for w := everyClient(v); w.Next(&c); {
 			if slices.ContainsFunc(c.Entries, func(e binding.Entry) bool { return matchesQuery(q, &c, &e) }) {
 				want = append(want, storetest.ShowClient(v, &c))
 			}
@@ -232,8 +232,7 @@ func (x *machine) checkHistory(t *rapid.T) {
 
 func testHistory(t *testing.T, h record.Hasher) {
 	rapid.Check(t, func(t *rapid.T) {
-		x := &machine{store: store.NewWithHasher(h), model: newModel()}
-		x.model.clock = 1_000_000
+		x := newMachine(h)
 		var selected selection
 		t.Repeat(map[string]func(*rapid.T){
 			"apply": x.apply, "apply again": x.apply, "apply once more": x.apply, "resync": x.resync, "tick": x.tick,

@@ -19,7 +19,7 @@ type news struct {
 }
 
 // drawNews draws what several sources say. All that is said of a key is about one client, no two sources speak of one
-// moment, and where several have a key none ends it before the others' last word: the conflict table settles the rest by the
+// moment, and where several have a key none ends it: the conflict table settles the rest by the
 // order of the log, because an end that comes after an end is not remembered.
 func drawNews(t *rapid.T) (all []news) {
 	for i, a := range append(storetest.WorldAddresses, storetest.WorldPrefixes...) {
@@ -33,24 +33,22 @@ func drawNews(t *rapid.T) (all []news) {
 		b.DUID = []byte(rapid.SampledFrom(storetest.WorldDUIDs).Draw(t, "duid"))
 		b.IAID = uint32(i)
 		b.Valid, b.Preferred = 1000, 500
+		isRelayed := rapid.Bool().Draw(t, "relayed") // a report without relays would keep those of the one before it
 		sources := rapid.SliceOfNDistinct(rapid.SampledFrom(storetest.WorldSources), 0, 3, rapid.ID).Draw(t, "sources")
 		for n, source := range sources {
 			one := news{source: source}
 			for j := range rapid.IntRange(1, 4).Draw(t, "changes") {
 				c := first
-				c.Binding.LastTransaction = binding.Time(1_000_000 + (rapid.IntRange(0, 20).Draw(t, "later")+20*j)*10 + n)
-				c.Binding.Stamp = uint32(c.Binding.LastTransaction)
+				c.Binding.LastTransaction = binding.Time(1_000_000 + (rapid.IntRange(0, 5).Draw(t, "later")+6*j)*36_000 + n*12_000)
+				c.Binding.Stamp = uint32(c.Binding.LastTransaction / 1000)
 				if len(sources) == 1 && rapid.IntRange(0, 2).Draw(t, "end") == 0 {
 					c.Event, c.Reason = binding.End, binding.Released
 				} else {
 					c.Binding.LinkName = []byte(rapid.SampledFrom(storetest.WorldNames).Draw(t, "name"))
-					c.Binding.Chain = storetest.DrawChain(t)
+					for isRelayed && len(c.Binding.Chain) == 0 {
+						c.Binding.Chain = storetest.DrawChain(t)
+					}
 				}
-				one.changes = append(one.changes, c)
-			}
-			if n == 1 && rapid.Bool().Draw(t, "last end") {
-				c := binding.Change{Event: binding.End, Reason: binding.Expired, Binding: first.Binding}
-				c.Binding.LastTransaction = 1_010_000
 				one.changes = append(one.changes, c)
 			}
 			all = append(all, one)
@@ -76,12 +74,8 @@ func TestHashDoesNotDependOnOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		all := drawNews(t)
 		var hash [32]byte
-		proven := rapid.Bool().Draw(t, "proven")
 		for round := range 3 {
 			s := store.NewWithHasher(record.Hasher{Values: rapid.SampledFrom([]uint32{0, 3}).Draw(t, "hashes")})
-			if proven {
-				s.PreferProof()
-			}
 			left := make([]int, len(all))
 			var batch store.Batch
 			flush := func() {

@@ -22,7 +22,7 @@ func BenchmarkPauses(b *testing.B) {
 				for b.Loop() {
 					if what == "sweep" {
 						s.BeginStatement(storetest.Context(s).Index, storetest.Context(s).Clock, "kea", store.Statement{Epoch: 1, Agent: "a"})
-						s.EndStatement(storetest.Context(s).Index, storetest.Context(s).Clock, "kea", 1, 0)
+						s.EndStatement(storetest.Context(s).Index, storetest.Context(s).Clock, "kea", 1, store.StatementEnd{})
 					} else {
 						storetest.Context(s).Links.ReviewAgain()
 					}

@@ -63,8 +63,7 @@ func (x *restorer) u64() uint64 { return binary.LittleEndian.Uint64(x.next(8)) }
 func (x *restorer) header() error {
 	s := x.s
 	magic := string(x.next(len(snapshotMagic)))
-	s.context.Level.ResyncsPerSession = magic == sessionsMagic || magic == proofsMagic
-	if x.err == nil && !s.context.Level.ResyncsPerSession && magic != snapshotMagic {
+	if x.err == nil && !slices.Contains([]string{firstMagic, sessionsMagic, snapshotMagic}, magic) {
 		return fmt.Errorf("%w: begins with %q, want %q", ErrSnapshot, magic, snapshotMagic)
 	}
 	s.context.Index, s.context.Clock, s.table.Change = x.u64(), binding.Time(x.u64()), x.u64()
@@ -83,23 +82,22 @@ func (x *restorer) header() error {
 	if err != nil {
 		return fmt.Errorf("%w: link table: %w", ErrSnapshot, err)
 	}
-	if s.context.Level.ResyncsPerSession {
-		resyncs, err := x.piece("statements")
-		if err != nil {
-			return err
-		}
-		if err := s.sources.ParseResyncs(resyncs); err != nil {
-			return err
-		}
+	if magic == firstMagic {
+		s.sources.InferResyncs()
+	} else if resyncs, err := x.piece("resyncs"); err != nil {
+		return err
+	} else if err := s.sources.ParseResyncs(resyncs); err != nil {
+		return err
 	}
-	if magic == proofsMagic {
-		completeness, err := x.piece("completeness")
-		if err != nil {
-			return err
-		}
-		return s.sources.ParseCompleteness(completeness, &s.rules.Reselected, &s.rules.Patrol)
+	if magic != snapshotMagic {
+		s.sources.InferCompleteness()
+		return nil
 	}
-	return nil
+	completeness, err := x.piece("completeness")
+	if err != nil {
+		return err
+	}
+	return s.sources.ParseCompleteness(completeness, &s.rules.Reselected, &s.rules.Patrol)
 }
 
 // piece reads a length, and then that many octets of the snapshot.

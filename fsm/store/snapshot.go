@@ -17,7 +17,7 @@ import (
 
 // The snapshot of a store, all numbers little endian:
 //
-//	magic        8   "LHSTORE" and the version: 1; 2 from format level 6 on; 3 from level 10 on
+//	magic        8   "LHSTORE" and the version: 3; 2 below format level 10; 1 below level 6
 //	index        8
 //	clock        8
 //	mark         8   of the newest change
@@ -26,7 +26,7 @@ import (
 //	sources      2   how many; then each, by number:
 //	  name           2 octets of length, then the name
 //	  generation 1
-//	  flags      1   1 resyncing, 2 sweeping, 4 its resync states the links, 8 IPv4, 16 recalled, 32 firm, 64 loss found (see source.trust)
+//	  flags      1   1 resyncing, 2 sweeping, 4 unused, 8 IPv4, 16 recalled, 32 firm, 64 loss found (see source.trust)
 //	  last       8   end of its last resync
 //	  swept          how far its sweep has got: place 8, kind 1, address 16, length 1, mark 8, DUID behind 1 octet of length
 //	  trust          of an IPv4 source: vouched 8, lost until 8, longest 4; with their flags: firm until 8, loss found 8
@@ -39,9 +39,9 @@ import (
 //
 // Equal stores have equal snapshots: a large client is always split into records by the same rule, regardless of how the pages hold it.
 const (
-	snapshotMagic  = "LHSTORE\x01"
-	sessionsMagic  = "LHSTORE\x02"
-	proofsMagic    = "LHSTORE\x03"
+	firstMagic     = "LHSTORE\x01" // only read
+	sessionsMagic  = "LHSTORE\x02" // only read
+	snapshotMagic  = "LHSTORE\x03"
 	snapshotBuffer = 1 << 16
 )
 
@@ -96,14 +96,7 @@ func (s *snapshotWriter) flush(keep int) {
 }
 
 func (s *snapshotWriter) header(st *state, encodedLinks []byte) {
-	magic := snapshotMagic
-	if st.encodedResyncs != nil {
-		magic = sessionsMagic
-	}
-	if st.sources.Level.Proofs {
-		magic = proofsMagic
-	}
-	b := append(s.buf, magic...)
+	b := append(s.buf, snapshotMagic...)
 	b = binary.LittleEndian.AppendUint64(b, st.sources.Index)
 	b = binary.LittleEndian.AppendUint64(b, uint64(st.sources.Clock))
 	b = binary.LittleEndian.AppendUint64(b, st.table.Change)
@@ -112,13 +105,9 @@ func (s *snapshotWriter) header(st *state, encodedLinks []byte) {
 	b = st.sources.AppendSources(b)
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(encodedLinks)))
 	b = append(b, encodedLinks...)
-	if st.encodedResyncs != nil {
-		b = append(binary.LittleEndian.AppendUint32(b, uint32(len(st.encodedResyncs))), st.encodedResyncs...)
-	}
-	if st.sources.Level.Proofs {
-		completeness := st.sources.AppendCompleteness(nil, st.reselected, &st.patrol)
-		b = append(binary.LittleEndian.AppendUint32(b, uint32(len(completeness))), completeness...)
-	}
+	b = append(binary.LittleEndian.AppendUint32(b, uint32(len(st.encodedResyncs))), st.encodedResyncs...)
+	completeness := st.sources.AppendCompleteness(nil, st.reselected, &st.patrol)
+	b = append(binary.LittleEndian.AppendUint32(b, uint32(len(completeness))), completeness...)
 	s.buf = b
 	s.flush(snapshotBuffer)
 }

@@ -34,54 +34,82 @@ type machine struct {
 	index uint64
 	views []heldView
 	steps int
+
+	listsLinks map[string]bool // by source: whether its newest resync has the links
 }
 
+func newMachine(h record.Hasher) *machine {
+	x := &machine{store: store.NewWithHasher(h), model: newModel(), listsLinks: map[string]bool{}}
+	x.model.clock = 1_000_000
+	return x
+}
+
+// apply sends one change. A lease of an address that the store has never heard of must be stored as it is. No other address may be touched.
 func (x *machine) apply(t *rapid.T) {
 	x.index++
-	b := store.Batch{Index: x.index, Clock: x.model.clock, Source: rapid.SampledFrom(storetest.WorldSources).Draw(t, "source")}
-	changes := rapid.IntRange(1, 4).Draw(t, "changes")
-	if storetest.Context(x.store).Level.LinkByEvidence {
-		changes = 1 // what a changed link moves is moved before the next
+	source, c := rapid.SampledFrom(storetest.WorldSources).Draw(t, "source"), storetest.DrawChange(t, x.model.clock)
+	before := x.model.bindings
+	counts := x.store.Apply(store.Batch{Index: x.index, Clock: x.model.clock, Source: source, Epoch: 1, Changes: []binding.Change{c}})
+	if n := counts.Changed + counts.Unchanged + counts.Ignored; n != 1 {
+		t.Fatalf("%d changes counted of one", n)
 	}
-	for range changes {
-		b.Changes = append(b.Changes, storetest.DrawChange(t, x.model.clock))
+	switch c.Event {
+	case binding.DefineLink:
+		x.model.links.Define(source, c.Link)
+	case binding.RemoveLink:
+		x.model.links.Remove(source, c.Link.Label)
 	}
-	c := x.store.Apply(b)
-	if n := c.Changed + c.Unchanged + c.Ignored; n != uint64(len(b.Changes)) {
-		t.Fatalf("%d changes counted of %d", n, len(b.Changes))
+	x.settle(t)
+	b := &c.Binding
+	isNew := c.Event == binding.Upsert && !slices.ContainsFunc(before, func(old *held) bool { return old.Key() == b.Key() })
+	if got := x.model.live(b.Key()); isNew && (got == nil || got.source != source || !sameLease(&got.Binding, b)) {
+		t.Fatalf("the new lease %+v is stored as %+v", b, got)
 	}
-	x.store.ReviewAll(x.model.clock)
-	for i := range b.Changes {
-		x.model.apply(b.Source, &b.Changes[i])
+	for _, old := range before {
+		mayEnd := old.Key() == b.Key() || bytes.Equal(old.DUID, b.DUID)
+		if now := x.model.live(old.Key()); isLive(old) && !mayEnd && (now == nil || !sameLease(&now.Binding, &old.Binding)) {
+			t.Fatalf("%+v has changed %+v to %+v", c, old, now)
+		}
 	}
 }
 
+func sameLease(a, b *binding.Binding) bool {
+	sameTimes := a.Valid == b.Valid && a.Preferred == b.Preferred && a.LastTransaction == b.LastTransaction
+	return sameTimes && a.IAID == b.IAID && bytes.Equal(a.DUID, b.DUID) && bytes.Equal(a.Chain, b.Chain) && bytes.Equal(a.Options, b.Options)
+}
+
+// settle lets the store move its bindings, and loads the model. An address has at most one lease, which is on its own link. A sweep ends a
+// lease where it is.
+func (x *machine) settle(t *rapid.T) {
+	x.store.ReviewAll(x.model.clock)
+	x.model.load(x.store)
+	for _, b := range x.model.bindings {
+		if isLive(b) && x.model.live(b.Key()) != b {
+			t.Fatalf("%v has two leases", b.Prefix)
+		}
+		if isLive(b) && len(x.store.Sweeping()) == 0 && x.model.homeOf(b) != b.home {
+			t.Fatalf("%v is on link %x, want %x", b.Prefix, b.home, x.model.homeOf(b))
+		}
+	}
+}
+
+// resync begins or ends a complete list of a source.
 func (x *machine) resync(t *rapid.T) {
 	x.index++
 	name := rapid.SampledFrom(storetest.WorldSources).Draw(t, "source")
-	src := x.model.source(name)
-	if src.resyncing {
-		x.store.EndResync(x.index, x.model.clock, name)
-		// The model moves everything before the sweep begins. Only this test has reviews together with the sweeps of format level 5.
-		storetest.Sources(x.store).ByName[name].Sweeping = false
-		x.store.ReviewAll(x.model.clock)
-		storetest.Sources(x.store).ByName[name].Sweeping = true
-		src.resyncing = false
-		if src.links {
-			src.links = false
-			x.model.links.EndSweep(name)
-			x.model.settle()
+	if src := storetest.Sources(x.store).ByName[name]; src == nil || !src.Resyncing {
+		links := rapid.Bool().Draw(t, "links")
+		if x.listsLinks[name] = links; links {
+			x.model.links.BeginSweep(name)
 		}
-		src.sweeping = true
+		x.store.BeginStatement(x.index, x.model.clock, name, store.Statement{Epoch: 1, All: true, Links: links})
 		return
 	}
-	src.gen++
-	src.resyncing, src.sweeping = true, false
-	src.links = rapid.Bool().Draw(t, "links")
-	if src.links {
-		x.model.links.BeginSweep(name)
+	x.store.EndStatement(x.index, x.model.clock, name, 1, store.StatementEnd{})
+	if x.listsLinks[name] {
+		x.model.links.EndSweep(name)
 	}
-	x.store.BeginResync(x.index, x.model.clock, name, src.links)
+	x.maintain(t)
 }
 
 func (x *machine) tick(t *rapid.T) {
@@ -89,37 +117,21 @@ func (x *machine) tick(t *rapid.T) {
 }
 
 func (x *machine) maintain(t *rapid.T) {
-	for {
+	for more := true; more; {
 		x.index++
-		before := x.store.View()
-		rank := map[[2]string]int{}
-		for i, c := range storetest.Collect(before, before.Changes(0)) {
-			rank[[2]string{c.Home, c.DUID}] = i
-		}
-		c, more := x.store.Maintain(x.index, x.model.clock, 1)
-		after := x.store.View()
-		x.model.tended(c, func(b *held) int { return rank[[2]string{b.home, string(b.DUID)}] }, func(b *held) bool {
-			var cl binding.Client
-			cur := after.Select(binding.Query{By: binding.ByAddress, Key: b.Key()})
-			return !cur.Next(&cl)
-		})
-		before.Release()
-		after.Release()
-		if !more {
-			break
-		}
+		_, more = x.store.Maintain(x.index, x.model.clock, 1)
 	}
-	if !x.model.idle() {
-		t.Fatal("nothing more to maintain, but something is due")
-	}
-	for _, src := range x.model.sources {
-		src.sweeping = false
+	x.settle(t)
+	for _, b := range x.model.bindings {
+		if at, ends := binding.Expiry(b.Valid, b.LastTransaction); isLive(b) && ends && at <= x.model.clock {
+			t.Fatalf("nothing more to maintain, but %v has run out", b.Prefix)
+		}
 	}
 }
 
 func (x *machine) hold(*rapid.T) {
 	v := x.store.View()
-	x.views = append(x.views, heldView{v, storetest.Collect(v, v.Changes(0)), v.Hash()})
+	x.views = append(x.views, heldView{v, storetest.Collect(v, everyClient(v)), v.Hash()})
 }
 
 func (x *machine) release(t *rapid.T) {
@@ -133,7 +145,7 @@ func (x *machine) release(t *rapid.T) {
 }
 
 func (h *heldView) same() error {
-	if d := gocmp.Diff(h.all, storetest.Collect(h.view, h.view.Changes(0))); d != "" {
+	if d := gocmp.Diff(h.all, storetest.Collect(h.view, everyClient(h.view))); d != "" {
 		return fmt.Errorf("a view changed (-when taken +now):\n%s", d)
 	}
 	if h.view.Hash() != h.hash {
@@ -171,29 +183,6 @@ func (x *machine) restore(t *rapid.T) {
 func (x *machine) setHistory(t *rapid.T) {
 	seconds := rapid.SampledFrom([]int{0, 10, 600}).Draw(t, "seconds")
 	x.store.SetHistory(time.Duration(seconds) * time.Second)
-	x.model.history = binding.Time(seconds * 1000)
-}
-
-func (x *machine) keepLast(*rapid.T) {
-	x.store.KeepLastTransaction()
-	x.model.keepLast = true
-}
-
-func (x *machine) revive(*rapid.T) {
-	x.store.ReviveSwept()
-	x.model.revive = true
-}
-
-func (x *machine) silence(*rapid.T) {
-	x.store.TakeExpiryForSilence()
-	x.model.silent = true
-}
-
-func (x *machine) proof(*rapid.T) {
-	x.store.PreferProof()
-	x.model.links.PreferProof()
-	x.store.ReviewAll(x.model.clock)
-	x.model.settle()
 }
 
 // check compares with the model after each step: all clients, and every fifth time everything that can be asked.
@@ -214,15 +203,12 @@ func (x *machine) compare(t *rapid.T, everything bool) {
 
 func testMachine(t *testing.T, h record.Hasher) {
 	rapid.Check(t, func(t *rapid.T) {
-		x := &machine{store: store.NewWithHasher(h), model: newModel()}
-		x.model.clock = 1_000_000
+		x := newMachine(h)
 		*crowdOf(storetest.Table(x.store)) = rapid.SampledFrom([]int{1, 2, *crowdOf(storetest.Table(x.store))}).Draw(t, "crowd")
 		t.Repeat(map[string]func(*rapid.T){
 			"apply": x.apply, "apply again": x.apply, "apply once more": x.apply, "resync": x.resync, "tick": x.tick,
 			"maintain": x.maintain, "hold": x.hold, "release": x.release, "restore": x.restore, "set history": x.setHistory,
-			"keep the last transaction": x.keepLast, "revive what was swept": x.revive, "take expiry for silence": x.silence,
-			"prefer proof": x.proof,
-			"":             x.check,
+			"": x.check,
 		})
 		x.compare(t, true)
 		for i := range x.views {

@@ -10,18 +10,12 @@ import (
 
 // What a view knows of the sources. Package source has the reasoning.
 
-var (
-	_ proof.Judge   = (*View)(nil)
-	_ binding.View4 = (*View)(nil)
-)
+var _ proof.Judge = (*View)(nil)
 
-// Grace returns how long an overdue lease is kept; 0 below format level 10.
+// Grace returns how long an overdue lease is kept.
 func (v *View) Grace() time.Duration { return time.Duration(v.sources.Grace) * time.Millisecond }
 
-// TakesProofs reports whether the format level is 10 or higher.
-func (v *View) TakesProofs() bool { return v.sources.Level.Proofs }
-
-// Completeness returns how complete the leases of a source are. ok is false for an unknown source, and below format level 10.
+// Completeness returns how complete the leases of a source are. ok is false for an unknown source.
 func (v *View) Completeness(name string) (status proof.Status, ok bool) {
 	return v.sources.Completeness(name, func(a netip.Addr) bool {
 		_, _, leased := v.FindAddress(a)
@@ -62,35 +56,13 @@ func (v *View) HasSeveralSources(a netip.Addr) bool { return v.sources.HasSevera
 // may be in a new subnet of any server.
 func (v *View) MayLease(source string, a netip.Addr) bool { return v.sources.MayLease(source, a) }
 
-// Stated4 reports whether any IPv4 source has completed a resync.
-func (v *View) Stated4() bool { return v.sources.Stated4() }
-
-// Vacancy returns the status of an IPv4 address, assuming that the address has no active lease. It relies on proofs that are up to
-// VouchFor old, so it may miss a new lease. The first matching rule applies:
-//
-//	the address is in a pool of a source that is not in doubt   Free: servers that share a pool also share its leases
-//	the address is in a pool of a source in doubt               InDoubt
-//	the address is in subnets whose sources are all in doubt    InDoubt: the address may be reserved for a client
-//	a source without subnets is in doubt, or Stated4 is false   InDoubt
-//	otherwise                                                   Unpooled
-func (v *View) Vacancy(a netip.Addr, now binding.Time) binding.Vacancy {
-	return v.sources.Vacancy(a, now)
-}
-
-// AppendPools appends to dst the pools whose unleased addresses have the status binding.Free. The pools are whole: leased addresses are not
-// cut out. The pools are sorted by address, and do not overlap.
-func (v *View) AppendPools(dst []binding.Pool, now binding.Time) []binding.Pool {
-	return v.sources.AppendPools(dst, now)
-}
-
-// AppendAllPools is like AppendPools, but also appends the pools of sources that are in doubt.
-func (v *View) AppendAllPools(dst []binding.Pool) []binding.Pool {
-	return v.sources.AppendAllPools(dst)
+// AppendPools appends the IPv4 pools of all sources: see proof.Judge.
+func (v *View) AppendPools(dst []binding.Pool) []binding.Pool {
+	return v.sources.AppendPools(dst)
 }
 
 // Stating reports whether the source's session with this epoch has a resync in progress. The argument within is an age limit: a resync that
-// began longer ago does not count, because a resync may never end. Below format level 6, the store knows neither the session nor the start
-// time of a resync, so any unfinished resync of the source counts.
+// began longer ago does not count, because a resync may never end.
 func (v *View) Stating(name string, epoch uint64, within time.Duration) bool {
 	return v.sources.Stating(name, epoch, within)
 }
@@ -108,8 +80,8 @@ func (v *View) AgentOfSession(name string, epoch uint64) string {
 	return v.sources.AgentOfSession(name, epoch)
 }
 
-// Agents returns the agent name of each resync that the store remembers for the source. Resyncs with Statement.All are skipped and,
-// from format level 11 on, those of agents whose servers do not count. The list may contain duplicates.
+// Agents returns the agent name of each resync that the store remembers for the source. Resyncs with Statement.All are skipped, and so
+// are those of agents whose servers do not count. The list may contain duplicates.
 func (v *View) Agents(name string) (agents []string) { return v.sources.Agents(name) }
 
 // Awaited returns what Store.Await has set. since is 0 if no source is awaited.

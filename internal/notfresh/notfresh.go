@@ -14,7 +14,6 @@ const (
 	NoLeader Cause = "NO_LEADER" // no leader has given the node a read index
 	Starting Cause = "STARTING"  // the node has not been ready since it started
 	Behind   Cause = "BEHIND"    // the node has a read index from the leader, but has not applied the log up to it
-	Outage   Cause = "OUTAGE"    // leases expired while there was no leader, and the leader waits for the agents
 	Restored Cause = "RESTORED"  // the cluster was restored or recovered, and the leader waits for the agents
 )
 

@@ -19,8 +19,8 @@ const (
 	Shared                 // it has the leases that the other servers have granted in its pools
 	Apart                  // it has a partner, and may lack the partner's leases
 	Assumed                // the feeder does not say; it counts as Shared
-	Updated                // it gets them as updates from its partner, which may come late; from format level 11 on
-	Down                   // an operator has told it that its partners are down; from format level 11 on
+	Updated                // it gets them as updates from its partner, which may come late
+	Down                   // an operator has told it that its partners are down
 )
 
 // Covers reports whether an agent's proof also counts for the other agents of its source.
@@ -88,17 +88,14 @@ type Doubt struct {
 
 // Judge is a view that decides whether a Set proves a negative answer. In its methods, now is the cluster time at which the Set was requested.
 type Judge interface {
-	binding.View4
-	// TakesProofs reports whether the cluster's format level has proofs. If not, only the methods of binding.View4 apply.
-	TakesProofs() bool
 	// JudgeAddress returns the status of an address that has no lease in force. holder is the number of the source whose lease of the address
 	// has run out and not ended yet, or 0.
 	JudgeAddress(s *Set, a netip.Addr, holder uint16, now binding.Time) (binding.Vacancy, Doubt)
 	// JudgeClients returns whether the view has all leases with a key that is no address. matches reports whether a lease has that key. It
 	// also gets leases that have ended, and that only some server still has; their State is not Active.
 	JudgeClients(s *Set, k Key, matches func(duid []byte, e *binding.Entry) bool, now binding.Time) Doubt
-	// AppendAllPools appends the pools of all sources, as binding.View4.AppendPools does.
-	AppendAllPools(dst []binding.Pool) []binding.Pool
+	// AppendPools appends the IPv4 pools of all sources, with their leased addresses. They are sorted by address, and do not overlap.
+	AppendPools(dst []binding.Pool) []binding.Pool
 	// HasSeveralSources reports whether the address is in pools of more than one source.
 	HasSeveralSources(a netip.Addr) bool
 }
@@ -120,7 +117,6 @@ type Record struct {
 	Sole     bool // whether no other agent of the source is connected
 	LeftOut  []netip.Prefix
 
-	// From format level 11 on:
 	Database uint64       // with Shared: identifies the database that the agent reads; 0 if there is none, or the agent does not say
 	Contact  binding.Time // up to when the agent has sent all that its server's partners had granted in its subnets; 0: never. With Apart: when contact was lost
 	Replaces string       // an agent that is absent although all servers of this agent's pair have one that is connected
@@ -160,7 +156,7 @@ type Status struct {
 	Pushed   bool         // whether a command has pushed all leases of the source, so that it needs no proof
 	Listed   bool         // whether the source has begun a resync, or defines links: without that, it only has single pushed leases
 	Complete binding.Time // the source is complete up to this time; 0: it never was
-	Seen     binding.Time // up to this time, each of its leases was at a server that an agent saw; 0 below format level 11
+	Seen     binding.Time // up to this time, each of its leases was at a server that an agent saw
 	Agents   []Agent      // sorted by name
 	Waits    []string     // the agents for whose leases no other agent has a newer proof
 	Alone    bool         // whether Complete is held back because the only agent's server is apart from a partner without an agent

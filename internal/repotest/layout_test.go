@@ -217,11 +217,11 @@ func TestStateMachineReadsNoClock(t *testing.T) {
 	}
 }
 
-// TestLevelsAreAskedByName: code asks fsm.SwitchesAt what a format level allows.
+// TestLevelsAreAskedByName: code asks fsm.SwitchesAt what a format level allows. Only the floor is no matter of rules.
 func TestLevelsAreAskedByName(t *testing.T) {
 	isLevel := func(e ast.Expr) bool {
 		s, ok := e.(*ast.SelectorExpr)
-		return ok && isSelector(s, "fsm", s.Sel.Name) && strings.HasSuffix(s.Sel.Name, "Level")
+		return ok && isSelector(s, "fsm", "MaxLevel")
 	}
 	for _, f := range parseTree(t) {
 		for n := range ast.Preorder(f.ast) {

@@ -33,7 +33,7 @@ func (m *moving) resync(t testing.TB, ms int, changes ...binding.Change) *moving
 	m.put(t, ms, changes...)
 	m.mu.Lock()
 	m.index++
-	m.store.EndStatement(m.index, m.Now(), m.source, 0, 0)
+	m.store.EndStatement(m.index, m.Now(), m.source, 0, store.StatementEnd{})
 	m.mu.Unlock()
 	return m.pass(0)
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/internal/leasequery4"
 	"github.com/leasehold/leasehold/protocol/leasequery"
 	"github.com/leasehold/leasehold/protocol/querylog"
 )
@@ -35,9 +36,14 @@ type runner interface {
 
 var _ runner = (*leasequery.Answer)(nil)
 
+// listing is an answer that lists leases.
+type listing interface{ Partial() bool }
+
+var _, _ listing = (*leasequery.Answer)(nil), (*leasequery4.Answer)(nil)
+
 // isPartial reports whether an answer that is not closed may lack leases.
 func isPartial(a answer) bool {
-	p, ok := a.(interface{ Partial() bool })
+	p, ok := a.(listing)
 	return ok && p.Partial()
 }
 

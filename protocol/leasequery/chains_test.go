@@ -105,7 +105,7 @@ func TestBindingsWithoutARelayChain(t *testing.T) {
 
 // threePorts is a client with a lease at each of three ports, of two relays.
 func threePorts(t *testing.T) *play {
-	p := playingAtLevel1(t)
+	p := playing(t)
 	at := func(prefix string, c binding.Chain) binding.Change {
 		return p.leased(binding.PD, prefix, "c", behind(c), on("one"))
 	}
@@ -121,7 +121,7 @@ func TestSubscriptionFollowsRelayChains(t *testing.T) {
 	p := threePorts(t).subscribe(leasequery.Config{}, nil, byRelay("aa")).expect(subReply(2000))
 	p.at(1000, renewed(p, "2001:db8:b1::/56", otherPort)).expect()
 	p.at(1000, renewed(p, "2001:db8:a2::/56", port2)).expect(subData(4000, clientData("c", 0, whole("2001:db8:a2::/56"), through2)))
-	p.at(1000, renewed(p, "2001:db8:a1::/56", otherPort)).expect(subData(5000, clientData("c", 0, iaPrefix("2001:db8:a1::/56", 0, 0), through1)))
+	p.at(1000, renewed(p, "2001:db8:a1::/56", otherPort)).expect(subData(5000, clientData("c", 5, iaPrefix("2001:db8:a1::/56", 0, 0), through1)))
 	p.at(1000, p.gone(binding.Released, binding.PD, "2001:db8:a2::/56", "c")).expect(subData(6000, clientData("c", 0, iaPrefix("2001:db8:a2::/56", 0, 0), through2)))
 	p.at(1000, renewed(p, "2001:db8:a1::/56", port1)).expect(subData(7000, clientData("c", 0, whole("2001:db8:a1::/56"), through1)))
 
@@ -185,7 +185,7 @@ func TestBulkOfASpanFollowsRelayChains(t *testing.T) {
 		}
 		compare(t, got, want)
 	}
-	ask("aa", 2000, reply(clientData("c", 0, iaPrefix("2001:db8:a1::/56", 0, 0), through1)), done())
+	ask("aa", 2000, reply(clientData("c", 3, iaPrefix("2001:db8:a1::/56", 0, 0), through1)), done())
 	ask("aa", 4000, reply())
 	ask("bb", 3000, reply(clientData("c", 0, cat(iaPrefix("2001:db8:a1::/56", 3600, 7200), iaPrefix("2001:db8:b1::/56", 3599, 7199)), throughO)), done())
 }

@@ -130,9 +130,8 @@ type recording struct {
 
 func newRecording(t *testing.T, seed uint64, digests map[string]hash.Hash) *recording {
 	r := &recording{dice: dice{rand.New(rand.NewPCG(seed, 0))}, t: t, digests: digests, registry: prometheus.NewRegistry()}
-	h := &history{level1: true, window: pick(r.dice, 20*time.Second, time.Hour)}
+	h := &history{isAtFloor: true, window: pick(r.dice, 20*time.Second, time.Hour)} // so that later rules of the store change no digest
 	r.node = &troubledNode{node: h.node(pick(r.dice, 4, 1024)), clock: now, hasOverdueLeases: r.oneIn(6)}
-	r.node.store.SetLevel(14) // a released level, so that later rules of the store change no digest
 	config := r.drawConfig()
 	config.Metrics = leasequery.NewMetrics(r.registry)
 	r.engine = leasequery.New(config, r.node)

@@ -179,7 +179,8 @@ func TestBulkDoesNotEndWhatMovesToAnotherLink(t *testing.T) {
 	ended, moved := iaPrefix(prefix, 0, 0), iaPrefix(prefix, 3599, 7199)
 	before := cat(start(1000), opt(optEndTime, secondsAt(2000)))
 	at := func(p *play, ms int, link string) {
-		p.at(ms, p.leased(binding.PD, prefix, "client-a", behind(relayA), on(link)))
+		relay, _ := relayAOn(link)
+		p.at(ms, p.leased(binding.PD, prefix, "client-a", behind(relay)))
 	}
 	for name, c := range map[string]struct {
 		happens func(*play) // the lease of link two moves at 2000
@@ -198,7 +199,7 @@ func TestBulkDoesNotEndWhatMovesToAnotherLink(t *testing.T) {
 		"the old link, a time of before": {func(p *play) { at(p, 2000, "one"); at(p, 2000, "one") }, before, "2001:db8:2::", [][]byte{ended}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := playingAtLevel1(t)
+			p := playing(t)
 			at(p, 0, "two")
 			c.happens(p)
 			p.at(1000)

@@ -27,9 +27,9 @@ type entry struct {
 
 // history is a log that nodes follow.
 type history struct {
-	level1  bool          // whether its nodes stay at the first format level
-	window  time.Duration // for which ends are kept
-	entries []entry
+	isAtFloor bool          // whether its nodes stay at the last release's format level
+	window    time.Duration // for which ends are kept
+	entries   []entry
 }
 
 func (h *history) add(clock binding.Time, source string, changes ...binding.Change) {
@@ -58,7 +58,7 @@ type node struct {
 
 func (h *history) node(feed int) *node {
 	n := &node{log: h, store: worldtest.NewStore(), feed: watch.New(feed), fresh: true}
-	if h.level1 {
+	if h.isAtFloor {
 		n.store = store.New()
 	}
 	n.store.CollectMarks(n.feed.Size())

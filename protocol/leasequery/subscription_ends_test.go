@@ -24,7 +24,7 @@ func byRelay(id string) []byte {
 
 // twoBindings is a client of an address and a prefix behind relay A, a thousand milliseconds ago.
 func twoBindings(t *testing.T) *play {
-	p := playingAtLevel1(t)
+	p := playing(t)
 	return p.at(0, p.leased(binding.NA, "2001:db8:1::a", "client-a", behind(relayA)), p.leased(binding.PD, "2001:db8:1:a00::/56", "client-a", behind(relayA)))
 }
 
@@ -32,11 +32,15 @@ func twoBindings(t *testing.T) *play {
 func TestSubscriptionTellsOfEnds(t *testing.T) {
 	for _, reason := range []binding.State{binding.Released, binding.Declined, binding.Expired, binding.Deleted} {
 		t.Run(reason.String(), func(t *testing.T) {
+			var age uint32                 // of the last transaction, after one second
+			if reason == binding.Expired { // that is no transaction
+				age = 1
+			}
 			p := twoBindings(t).subscribe(leasequery.Config{}, nil, active(everything)).expect(subReply(0))
 			p.at(1000, p.gone(reason, binding.NA, "2001:db8:1::a", "client-a"))
-			p.expect(subData(1000, clientData("client-a", 0, cat(iaAddr("2001:db8:1::a", 0, 0), iaPrefix("2001:db8:1:a00::/56", 3599, 7199)), throughA)))
+			p.expect(subData(1000, clientData("client-a", age, cat(iaAddr("2001:db8:1::a", 0, 0), iaPrefix("2001:db8:1:a00::/56", 3599, 7199)), throughA)))
 			p.at(1000, p.gone(reason, binding.PD, "2001:db8:1:a00::/56", "client-a"))
-			p.expect(subData(2000, clientData("client-a", 0, iaPrefix("2001:db8:1:a00::/56", 0, 0), throughA)))
+			p.expect(subData(2000, clientData("client-a", 2*age, iaPrefix("2001:db8:1:a00::/56", 0, 0), throughA)))
 		})
 	}
 	t.Run("both in one tick", func(t *testing.T) {
@@ -95,13 +99,13 @@ func TestSubscriptionTellsOfMoves(t *testing.T) {
 	move := func(p *play) *play {
 		return p.at(1000, p.leased(binding.NA, "2001:db8:1::a", "client-a", behind(relayB)), p.leased(binding.PD, "2001:db8:1:a00::/56", "client-a", behind(relayB)))
 	}
-	here := cat(iaAddr("2001:db8:1::a", 3600, 7200), iaPrefix("2001:db8:1:a00::/56", 3600, 7200))
 	t.Run("by the old relay", func(t *testing.T) {
 		move(twoBindings(t).subscribe(leasequery.Config{}, nil, byRelay("relay-a")).expect(subReply(0))).expectOnce(1000, "client-a", zeros, throughA)
 	})
 	t.Run("by the new relay", func(t *testing.T) {
 		move(twoBindings(t).subscribe(leasequery.Config{}, nil, byRelay("relay-b")).expect(subReply(0))).
-			expect(subData(1000, clientData("client-a", 0, here, throughB)))
+			expect(subData(1000, clientData("client-a", 0, iaAddr("2001:db8:1::a", 3600, 7200), throughB)), // only the prefix is on the relay's link
+				subData(1000, clientData("client-a", 0, iaPrefix("2001:db8:1:a00::/56", 3600, 7200), throughB)))
 	})
 	t.Run("restricted to the old relay", func(t *testing.T) {
 		r := &leasequery.Requestor{Restricted: &leasequery.Restriction{RelayIDs: [][]byte{[]byte("relay-a")}}}
@@ -110,7 +114,7 @@ func TestSubscriptionTellsOfMoves(t *testing.T) {
 	t.Run("one of two leaves: the requestor by the old relay is told of its end, and keeps the other", func(t *testing.T) {
 		p := twoBindings(t).subscribe(leasequery.Config{}, nil, byRelay("relay-a")).expect(subReply(0))
 		p.at(1000, p.leased(binding.NA, "2001:db8:1::a", "client-a", behind(relayB), func(b *binding.Binding) { b.LinkName = []byte("one") }))
-		p.expect(subData(1000, clientData("client-a", 0, cat(iaAddr("2001:db8:1::a", 0, 0), iaPrefix("2001:db8:1:a00::/56", 3599, 7199)), throughA)))
+		p.expect(subData(1000, clientData("client-a", 1, cat(iaAddr("2001:db8:1::a", 0, 0), iaPrefix("2001:db8:1:a00::/56", 3599, 7199)), throughA)))
 	})
 }
 
@@ -120,7 +124,7 @@ func TestSubscriptionTellsOfReassignments(t *testing.T) {
 	p.at(1000, p.leased(binding.NA, "2001:db8:1::a", "client-b", behind(relayB), func(b *binding.Binding) { b.LinkName = []byte("one") }))
 	p.sub.Pause()
 	p.expect(
-		subData(1000, clientData("client-a", 0, cat(iaAddr("2001:db8:1::a", 0, 0), iaPrefix("2001:db8:1:a00::/56", 3599, 7199)), throughA)),
+		subData(1000, clientData("client-a", 1, cat(iaAddr("2001:db8:1::a", 0, 0), iaPrefix("2001:db8:1:a00::/56", 3599, 7199)), throughA)),
 		subData(1000, clientData("client-b", 0, iaAddr("2001:db8:1::a", 3600, 7200), throughB)))
 }
 

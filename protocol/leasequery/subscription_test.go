@@ -47,13 +47,15 @@ var (
 	everything = oro(optRelayData)
 )
 
+// relayAOn returns the chain of relay A if it names the link "one" or "two", and the relay data for that.
+func relayAOn(link string) (binding.Chain, []byte) {
+	address := map[string]string{"one": "2001:db8:1::1", "two": "2001:db8:2::1"}[link]
+	options := [][]byte{opt(optRelayID, []byte("relay-a")), opt(optRemoteID, u32(9), []byte("port-a"))}
+	return chain("", level(0, address, "fe80::c", options...)), opt(optRelayData, ip(address), relayForw(0, address, "fe80::c", options...))
+}
+
 // playing is a state with two links, and the log that makes it.
 func playing(t *testing.T) *play { return playingWith(t, &history{window: 10 * time.Minute}) }
-
-// playingAtLevel1 is for tests that expect its rules: an end has the time of the end, and a link's name outranks a lease's address.
-func playingAtLevel1(t *testing.T) *play {
-	return playingWith(t, &history{window: 10 * time.Minute, level1: true})
-}
 
 func playingWith(t *testing.T, h *history) *play {
 	p := &play{T: t, log: h, node: h.node(0), now: now}

@@ -45,37 +45,41 @@ func TestLinkThatIsUsedAgainBeforeItsEndsAreTold(t *testing.T) {
 // A prefix that its client took along to another link has not ended for who gets it there, however much later that message comes.
 func TestSubscriptionDoesNotEndWhatMovesToAnotherLink(t *testing.T) {
 	const prefix = "2001:db8:a00::/56"
+	one, throughOne := relayAOn("one")
+	two, throughTwo := relayAOn("two")
 	moved := func(query []byte) *play {
-		p := playingAtLevel1(t)
-		p.at(0, p.leased(binding.PD, prefix, "client-a", behind(relayA), on("one")))
+		p := playing(t)
+		p.at(0, p.leased(binding.PD, prefix, "client-a", behind(one)))
 		p.subscribe(leasequery.Config{}, nil, active(query)).expect(subReply(0))
-		p.at(1000, p.leased(binding.PD, prefix, "client-a", behind(relayA), on("two")), p.leased(binding.NA, "2001:db8:1::b", "client-b", behind(relayA), on("one")))
-		return p.at(1000, p.leased(binding.PD, prefix, "client-a", behind(relayA), on("two")))
+		p.at(1000, p.leased(binding.PD, prefix, "client-a", behind(two)), p.leased(binding.NA, "2001:db8:1::b", "client-b", behind(one)))
+		return p.at(1000, p.leased(binding.PD, prefix, "client-a", behind(two)))
 	}
-	b, a := subData(1000, clientData("client-b", 0, iaAddr("2001:db8:1::b", 3600, 7200), throughA)), subData(2000, clientData("client-a", 0, iaPrefix(prefix, 3600, 7200), throughA))
+	b, a := subData(1000, clientData("client-b", 0, iaAddr("2001:db8:1::b", 3600, 7200), throughOne)), subData(2000, clientData("client-a", 0, iaPrefix(prefix, 3600, 7200), throughTwo))
 	moved(everything).expect(b, a)
 	moved(lq(byRelayID, "::", opt(optRelayID, []byte("relay-a")), everything)).expect(b, a)
 	moved(lq(byLink, "2001:db8:2::", everything)).expect(a)
-	moved(lq(byLink, "2001:db8:1::", everything)).expect(subData(1000, clientData("client-a", 0, iaPrefix(prefix, 0, 0), throughA)), b)
+	moved(lq(byLink, "2001:db8:1::", everything)).expect(subData(1000, clientData("client-a", 1, iaPrefix(prefix, 0, 0), throughOne)), b)
 }
 
 // Some sources tell the relay chain of some bindings of a client only. The others go with it, also when all move to another link.
 func TestBindingsWithoutAChainMoveToAnotherLink(t *testing.T) {
-	const address, prefix = "2001:db8:1::a", "2001:db8:a00::/56"
+	const address, prefix = "2001:db8:9::a", "2001:db8:a00::/56"
 	for name, query := range map[string][]byte{
 		"relay-id":  lq(byRelayID, "::", opt(optRelayID, []byte("relay-a")), everything),
 		"remote-id": lq(byRemoteID, "::", opt(optRemoteID, u32(9), []byte("port-a")), everything),
 		"address":   lq(byAddress, "::", iaAddr(address, 0, 0), everything),
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := playingAtLevel1(t)
+			p := playing(t)
 			both := func(link string) []binding.Change {
-				return []binding.Change{p.leased(binding.PD, prefix, "client-a", on(link)), p.leased(binding.NA, address, "client-a", behind(relayA), on(link))}
+				relay, _ := relayAOn(link)
+				return []binding.Change{p.leased(binding.PD, prefix, "client-a", on(link)), p.leased(binding.NA, address, "client-a", behind(relay))}
 			}
 			p.at(0, both("one")...).subscribe(leasequery.Config{}, nil, active(query)).expect(subReply(0))
 			p.at(1000, both("two")...)
-			p.expect(subData(1000, clientData("client-a", 0, iaPrefix(prefix, 3600, 7200), throughA)),
-				subData(1000, clientData("client-a", 0, cat(iaAddr(address, 3600, 7200), iaPrefix(prefix, 3600, 7200)), throughA)))
+			_, through := relayAOn("two")
+			p.expect(subData(1000, clientData("client-a", 0, iaPrefix(prefix, 3600, 7200), through)),
+				subData(1000, clientData("client-a", 0, cat(iaAddr(address, 3600, 7200), iaPrefix(prefix, 3600, 7200)), through)))
 		})
 	}
 }

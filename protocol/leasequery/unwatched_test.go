@@ -44,7 +44,7 @@ func TestNoAnswerSaysNoLeaseWhileNoAgentWatches(t *testing.T) {
 	n.store.BeginStatement(1, now-5000, "kea", store.Statement{Epoch: epoch, Agent: "a", Links: true})
 	n.store.Apply(store.Batch{Index: 2, Clock: now - 5000, Source: "kea", Epoch: epoch,
 		Changes: []binding.Change{define("2001:db8:1::/64"), define("2001:db8:2::/64"), upsert("client-a", binding.NA, "2001:db8:1::a", now-5000)}})
-	n.store.EndStatement(3, now-5000, "kea", epoch, 0)
+	n.store.EndStatement(3, now-5000, "kea", epoch, store.StatementEnd{})
 	n.store.Apply(store.Batch{Index: 4, Clock: now, Source: "pushed", Changes: []binding.Change{define("2001:db8:3::/64")}})
 	client, success := clientData("client-a", 5, iaAddr("2001:db8:1::a", 3595, 7195)), opt(optStatus, u16(0), []byte(mark))
 	for name, tc := range map[string]struct {

@@ -28,17 +28,12 @@ func NewRecorder(initial []Versions) *Recorder {
 }
 
 // Now returns the monotonic time since the recorder was created. Call Now just before an operation. The result is the start time
-// that Wrote, WroteAt, Lost and Saw take in their argument call.
+// that Wrote, Lost and Saw take in their argument call.
 func (r *Recorder) Now() time.Duration { return time.Since(r.origin) }
 
 // Wrote records a batch that has just been acknowledged. The argument call is the time at which the client sent the batch.
 func (r *Recorder) Wrote(group, client int, call time.Duration, w Write) {
 	r.add(group, operation{write: &w, client: client, call: call, ret: r.Now()})
-}
-
-// WroteAt is like Wrote, for a batch that was acknowledged earlier. The argument ret is the time of the acknowledgement.
-func (r *Recorder) WroteAt(group, client int, call, ret time.Duration, w Write) {
-	r.add(group, operation{write: &w, client: client, call: call, ret: ret})
 }
 
 // Lost records a batch whose outcome is unknown, because the client gave up waiting. The batch's chain must not be used again.
@@ -60,21 +55,4 @@ func (r *Recorder) add(group int, o operation) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.ops = append(g.ops, o)
-}
-
-// Count returns the number of recorded writes and reads in all groups.
-func (r *Recorder) Count() (writes, reads int) {
-	for i := range r.groups {
-		g := &r.groups[i]
-		g.mu.Lock()
-		for j := range g.ops {
-			if g.ops[j].write != nil {
-				writes++
-			} else {
-				reads++
-			}
-		}
-		g.mu.Unlock()
-	}
-	return writes, reads
 }

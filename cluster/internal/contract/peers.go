@@ -13,24 +13,17 @@ import (
 // Peers makes calls to other nodes. addr is a gRPC address, host:port. Calls end when ctx ends, and are safe for concurrent use. If a call
 // fails, the other node may still have carried it out.
 type Peers interface {
-	// ReadIndex asks the leader for a log index that covers every entry committed before the call.
-	ReadIndex(ctx context.Context, addr, clusterID string) (ReadIndex, error)
+	// ReadIndex asks the leader for a log index that covers every entry committed before the call. If confirmed is false, the leader has asked
+	// no other voter. The index is then valid only if the asking node is not in a newer term than ri.Term when the answer arrives.
+	ReadIndex(ctx context.Context, addr, clusterID string, by Reader) (ri ReadIndex, confirmed bool, err error)
+	// Members asks a node for the members of its cluster.
+	Members(ctx context.Context, addr string) ([]Member, error)
 	// Term asks for a node's current term and clocks.
 	Term(ctx context.Context, addr, clusterID string) (TermReport, error)
 	// Describe asks a node for its status.
 	Describe(ctx context.Context, addr string, stateHash bool) (Description, error)
 	// Join sends a join request to any node, which forwards it to the leader. Errors may wrap ErrRemoved or ErrWrongCluster.
 	Join(ctx context.Context, addr string, r JoinRequest) (clusterID string, err error)
-}
-
-// WitnessPeers extends Peers with a faster way to get a read index. The voter that sends the request acts as a witness: it confirms by itself
-// that the leader's term is still current. So the leader does not need to ask other voters.
-type WitnessPeers interface {
-	Peers
-	// ReadIndexFor is like ReadIndex, but also identifies the requesting node, in the Reader argument. If the result "confirmed" is false, the
-	// requesting node must check its own term after the answer arrives. The index is then valid only if the node's term is not newer than
-	// ri.Term.
-	ReadIndexFor(ctx context.Context, addr, clusterID string, by Reader) (ri ReadIndex, confirmed bool, err error)
 }
 
 // Reader identifies a node that asks the leader for a read index.
@@ -52,6 +45,10 @@ type Discovery interface {
 	Settled() bool
 	// Learn adds nodes that gossip has not found, such as a node that has sent a join request.
 	Learn(peers ...membership.Peer)
+	// Seeds returns the addresses in cluster.join, and the nodes that were found at each.
+	Seeds() []membership.Seed
+	// Foreign returns the nodes of other clusters that appear in this cluster's gossip.
+	Foreign() []membership.Peer
 }
 
 // ReadIndex is the leader's answer to a read request. Once a node has applied the log up to Index, its state includes every entry that was
@@ -66,7 +63,7 @@ type TermReport struct {
 	NodeID string
 	Term   uint64
 	Wall   time.Time
-	Clock  binding.Time // cluster time by the node's monotonic clock; 0 if the node was never up to date since it started, or runs an older version
+	Clock  binding.Time // cluster time by the node's monotonic clock; 0 if the node was never up to date since it started
 }
 
 // Description is the status that a node reports about itself.
@@ -88,18 +85,15 @@ type Description struct {
 	GRPCAddress     string
 	HasState        bool   // whether the node has a Raft log or a snapshot
 	Founders        string // hash of the list of nodes that would create a cluster together; empty before the first attempt, or if HasState is true
-	Level           uint32 // the format level that is active in the node's log; an older version sends 0, which means level 1
-	MaxLevel        uint32 // the highest format level that the node can read; an older version sends 0, which means level 1
+	Level           uint32 // the format level that is active in the node's log
+	MaxLevel        uint32 // the highest format level that the node can read
 	Checkpoint      fsm.Checkpoint
-	WallOffset      time.Duration             // the node's wall clock minus cluster time; 0 if the node runs an older version
-	TLSMode         mtls.Mode                 // TLS mode of the cluster's ports; empty if the node's version has no TLS on these ports
+	WallOffset      time.Duration             // the node's wall clock minus cluster time
+	TLSMode         mtls.Mode                 // TLS mode of the cluster's ports
 	TLSNotAfter     time.Time                 // earliest expiry of the certificates and authorities for the cluster's ports; zero if there are none
-	Policy          string                    // hash of the node's policy for requestors; empty if the node runs an older version
+	Policy          string                    // hash of the node's policy for requestors
 	Documents       [fsm.DocumentKinds]uint64 // for each kind of fsm.Document (such as the policy), the version that is active on the node
-	Term            uint64                    // the node's Raft term; 0 if the node runs an older version
+	Term            uint64                    // the node's Raft term
 	AwaitsVote      bool                      // see cluster.Node.AwaitsVote
 	Unreached       []string                  // ids of the voters that are alive by gossip, and whose Raft port the node has not reached for about 10 s
 }
-
-// ReadableLevel returns the highest format level that a node reads, given what it reports. A version without format levels reports 0.
-func ReadableLevel(reported uint32) uint32 { return max(reported, fsm.FirstLevel) }

@@ -16,15 +16,6 @@ type Store interface {
 	DocumentsChanged() <-chan struct{}
 }
 
-// None is the Store for a state machine that keeps no documents.
-type None struct{}
-
-// Document returns the zero Document.
-func (None) Document(fsm.DocumentKind) fsm.Document { return fsm.Document{} }
-
-// DocumentsChanged returns a channel that is never closed.
-func (None) DocumentsChanged() <-chan struct{} { return nil }
-
 // All has one document of each kind.
 type All = [fsm.DocumentKinds]fsm.Document
 

@@ -11,11 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/internal/routine"
 	"github.com/leasehold/leasehold/cluster/transport"
-	"github.com/leasehold/leasehold/fsm"
 )
-
-// answerProbes reports whether every node answers probes. An older one would log a warning.
-func (v *Voter) answerProbes() bool { return fsm.SwitchesAt(v.sm.Level()).Probes }
 
 // ProbeLeaders probes each leader that this node follows as a voter, and starts an early election when one is gone.
 func (v *Voter) ProbeLeaders(ctx context.Context) {
@@ -31,7 +27,7 @@ func (v *Voter) ProbeLeaders(ctx context.Context) {
 		addr, id := r.LeaderWithID()
 		var again <-chan time.Time
 		if id != "" && string(id) != v.replica.ID() {
-			if self, ok := v.replica.Server(v.replica.ID()); ok && self.Suffrage == raft.Voter && v.answerProbes() {
+			if self, ok := v.replica.Server(v.replica.ID()); ok && self.Suffrage == raft.Voter {
 				leader := raft.Server{ID: id, Address: addr}
 				if why := v.awaitLoss(ctx, leader, term, closed.trusts(term)); why != nil {
 					closed.note(term, why)
@@ -43,7 +39,7 @@ func (v *Voter) ProbeLeaders(ctx context.Context) {
 				}
 				continue
 			}
-			again = time.After(v.cfg.ProofInterval) // nothing signals a new vote or level
+			again = time.After(v.cfg.ProofInterval) // nothing signals a new vote
 		}
 		select {
 		case <-changed:

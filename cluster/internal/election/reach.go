@@ -44,7 +44,7 @@ func (v *Voter) ProbeVoters(ctx context.Context) {
 		}
 		// A voter that is down is left out, so that it is not reported when it has just started again.
 		voters := slices.DeleteFunc(v.replica.Members(), func(m contract.Member) bool {
-			return !m.Voter || m.ID == v.replica.ID() || m.Gossip != membership.Alive || !v.answerProbes()
+			return !m.Voter || m.ID == v.replica.ID() || m.Gossip != membership.Alive
 		})
 		reached := make([]bool, len(voters))
 		var probing sync.WaitGroup

@@ -19,14 +19,10 @@ type Config struct {
 	ProbeMisses                                    int
 }
 
-// Machine is what elections need of the state machine.
-type Machine interface{ Level() uint32 }
-
 // Voter is a node's part in elections. Its methods may be called from any goroutine.
 type Voter struct {
 	cfg     Config
 	replica *replica.Replica
-	sm      Machine
 	log     *slog.Logger
 
 	loss           atomic.Pointer[loss] // the newest loss of a leader; it may be over
@@ -36,8 +32,8 @@ type Voter struct {
 }
 
 // New returns a Voter. It starts nothing.
-func New(cfg Config, rep *replica.Replica, sm Machine, log *slog.Logger) *Voter {
-	return &Voter{cfg: cfg, replica: rep, sm: sm, log: log}
+func New(cfg Config, rep *replica.Replica, log *slog.Logger) *Voter {
+	return &Voter{cfg: cfg, replica: rep, log: log}
 }
 
 // WatchWhileRestoring is Watch for a node that still restores its state. The node notices when a leader fails, and votes for another node that

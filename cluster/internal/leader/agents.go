@@ -11,7 +11,6 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/routine"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/internal/notfresh"
 )
 
 // A restored or recovered state may have leases that another client has by now, and lacks the renewals since it was saved. So its leader waits
@@ -49,7 +48,7 @@ type agentWait struct {
 }
 
 // toAwaitOfAgents returns a wait for the agents of the revived sources, and of those whose leases have run out or will before an agent can
-// connect. If there are no such sources, there is nothing to wait for.
+// connect.
 func (s *sources) toAwaitOfAgents(now binding.Time, at time.Duration, revived map[string]uint64) awaited {
 	w := &agentWait{sources: s, began: at, now: now, lastEnded: s.lastEnded(), revived: revived, fed: s.newestBatches(),
 		seen: map[string]time.Duration{}, absent: map[string]time.Duration{}, reported: map[string]bool{}}
@@ -59,27 +58,9 @@ func (s *sources) toAwaitOfAgents(now binding.Time, at time.Duration, revived ma
 	}
 	ranOut := w.endingBy(by)
 	leases := w.withRevived(ranOut)
-	if len(leases) == 0 {
-		return awaited{}
-	}
-	w.ranOut, w.leases, w.why = len(ranOut) > 0, sum(leases), w.explain(nameSome(leases))
+	w.ranOut, w.leases = len(ranOut) > 0, sum(leases)
+	w.why = "the leases of " + nameSome(leases) + " may be old, because the cluster was restored or recovered; their agents have not reported everything yet"
 	return awaited{what: theAgents, agents: w}
-}
-
-// cause returns why the leader waits, as a code.
-func (w *agentWait) cause() notfresh.Cause {
-	if len(w.revived) > 0 {
-		return notfresh.Restored
-	}
-	return notfresh.Outage
-}
-
-// explain returns why the leader waits for the named sources.
-func (w *agentWait) explain(names string) string {
-	if w.cause() == notfresh.Outage {
-		return explainOutage(names)
-	}
-	return "the leases of " + names + " may be old, because the cluster was restored or recovered; their agents have not reported everything yet"
 }
 
 // endedUpTo returns the time up to which the previous leader should have ended all expired leases.
@@ -99,7 +80,7 @@ func (w *agentWait) endingBy(by binding.Time) map[string]uint64 {
 		return ranOut
 	}
 	ending := v.Overdue(by.Add(-v.Grace()), w.endedUpTo().Add(-v.Grace()), w.knownUpTo)
-	for _, x := range w.sources.all() {
+	for _, x := range w.sources.sm.Sources() {
 		switch status, _ := v.Completeness(x.Name); {
 		case status.Expected:
 		case isFedByProgram(x, status) && ranOut[x.Name] > 0:

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"net/netip"
 	"testing"
 	"time"
@@ -8,7 +9,6 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
-	"github.com/leasehold/leasehold/internal/notfresh"
 )
 
 // afterOutage is the state machine of a leader. Its newest entry is from before the outage.
@@ -18,15 +18,14 @@ type afterOutage struct {
 	clock binding.Time
 	ended binding.Time            // when a leader last ended leases; 0: not known
 	last  map[string]binding.Time // when each source sent its newest batch
-	alive []fsm.SourceState       // further sources
 }
 
 // Sources is what is known of the sources.
 func (s *afterOutage) Sources() (out []fsm.SourceState) {
 	for name, at := range s.last {
-		out = append(out, fsm.SourceState{Name: name, LastBatch: at})
+		out = append(out, fsm.SourceState{Name: name, LastBatch: at, Bindings: 1, Epochs: []fsm.EpochState{{Epoch: 1}}})
 	}
-	return append(out, s.alive...)
+	return out
 }
 
 // View is the state after the newest entry.
@@ -35,9 +34,6 @@ func (s *afterOutage) View() *store.View { return s.store.View() }
 // Clock is that of the newest entry.
 func (s *afterOutage) Clock() binding.Time { return s.clock }
 
-// Level is one at which the leader holds all reads.
-func (s *afterOutage) Level() uint32 { return fsm.FirstLevel }
-
 // Ended is when a leader last ended leases.
 func (s *afterOutage) Ended() binding.Time { return s.ended }
 
@@ -45,11 +41,18 @@ func (s *afterOutage) Ended() binding.Time { return s.ended }
 func newAfterOutage(sources ...string) *afterOutage {
 	s := &afterOutage{store: store.New(), clock: binding.FromWall(time.Now()), last: map[string]binding.Time{}}
 	for i, name := range sources {
+		s.last[name] = 0
 		s.store.Apply(store.Batch{Index: uint64(i + 1), Clock: s.clock, Source: name, Changes: []binding.Change{{Event: binding.Upsert, Binding: binding.Binding{
 			Kind: binding.NA, Prefix: netip.PrefixFrom(netip.AddrFrom16([16]byte{0x20, 1, 15: byte(i + 1)}), 128), DUID: []byte{0, 3, 0, 1, byte(i)},
 			IAID: 1, Preferred: 1800, Valid: 3600, LastTransaction: s.clock}}}})
 	}
 	return s
+}
+
+// recover begins a new history.
+func (s *afterOutage) recover(at binding.Time) {
+	s.store.BeginHistory(at)
+	s.ended = cmp.Or(s.ended, s.clock)
 }
 
 // usual has the limits of cluster.DefaultConfig.
@@ -66,13 +69,14 @@ type newLeader struct {
 }
 
 func leaderAt(s *afterOutage, now binding.Time, feeds func(source string) (connected, current bool)) *newLeader {
-	n := &newLeader{sources: newSources(usual(), s), at: time.Hour, feeds: feeds}
+	n := &newLeader{sources: &sources{cfg: usual(), sm: s}, at: time.Hour, feeds: feeds}
 	n.awaited = n.toAwait(now, n.at, true)
 	return n
 }
 
-// leaderAfterOutage is a node that has just become the leader, two hours after the newest entry.
-func leaderAfterOutage(s *afterOutage, feeds func(source string) (connected, current bool)) *newLeader {
+// leaderAfterRecovery is the first leader of a state that was recovered two hours after the newest entry.
+func leaderAfterRecovery(s *afterOutage, feeds func(source string) (connected, current bool)) *newLeader {
+	s.recover(s.clock.Add(2 * time.Hour))
 	return leaderAt(s, s.clock.Add(2*time.Hour), feeds)
 }
 
@@ -83,7 +87,7 @@ func noFeeders(string) (connected, current bool) { return false, false }
 // TestWaitForAgentsWithALateClock: the leader knew the time only after the first entry of its term, and has proposed nothing since.
 func TestWaitForAgentsWithALateClock(t *testing.T) {
 	s := newAfterOutage("kea")
-	n := leaderAfterOutage(s, func(string) (bool, bool) { return true, false })
+	n := leaderAfterRecovery(s, func(string) (bool, bool) { return true, false })
 	if why := n.verdict(n.agents); why != "" {
 		t.Errorf("the leader does not wait: %s", why)
 	}
@@ -92,7 +96,7 @@ func TestWaitForAgentsWithALateClock(t *testing.T) {
 // TestWaitForMillionsOfLeases: the leader waits for an agent for as long as it sends batches, within a limit.
 func TestWaitForMillionsOfLeases(t *testing.T) {
 	s := newAfterOutage("kea")
-	n := leaderAfterOutage(s, func(string) (bool, bool) { return true, false })
+	n := leaderAfterRecovery(s, func(string) (bool, bool) { return true, false })
 	n.cfg.AwaitAgents = 30 * time.Second // the leader gives up on nobody before
 	s.clock = s.clock.Add(2 * time.Hour)
 	for _, tc := range []struct {
@@ -116,7 +120,7 @@ func TestWaitForMillionsOfLeases(t *testing.T) {
 // TestWaitForALateAgent: after a power cut the DHCP server's machine may start minutes after the nodes.
 func TestWaitForALateAgent(t *testing.T) {
 	s, connected := newAfterOutage("kea"), false
-	n := leaderAfterOutage(s, func(string) (bool, bool) { return connected, false })
+	n := leaderAfterRecovery(s, func(string) (bool, bool) { return connected, false })
 	s.clock = s.clock.Add(2 * time.Hour)
 	n.at += 4 * time.Minute
 	for _, connected = range []bool{false, true} {
@@ -137,7 +141,7 @@ func TestWaitForALateAgent(t *testing.T) {
 // TestWaitForTheOtherAgentOfAPair: one agent is connected and has nothing to send. The other may know of renewals, and has its time to connect.
 func TestWaitForTheOtherAgentOfAPair(t *testing.T) {
 	s := newAfterOutage("kea")
-	n := leaderAfterOutage(s, func(string) (bool, bool) { return true, false })
+	n := leaderAfterRecovery(s, func(string) (bool, bool) { return true, false })
 	n.cfg.AwaitAgents = time.Hour
 	s.clock = s.clock.Add(2 * time.Hour)
 	n.at += 59 * time.Minute
@@ -156,7 +160,7 @@ func TestWaitForEachSourceSeparately(t *testing.T) {
 	type state struct{ connected, current bool }
 	feeds := map[string]state{}
 	s := newAfterOutage("gone", "kea")
-	n := leaderAfterOutage(s, func(source string) (connected, current bool) { return feeds[source].connected, feeds[source].current })
+	n := leaderAfterRecovery(s, func(source string) (connected, current bool) { return feeds[source].connected, feeds[source].current })
 	n.cfg.AwaitAgents = 30 * time.Second // several of them fit into AwaitNews
 	o := n.agents
 	wait := func(d time.Duration) { n.at += d }
@@ -182,8 +186,8 @@ func TestWaitForEachSourceSeparately(t *testing.T) {
 	}
 }
 
-// TestWaitForAgentsAfterAnotherLeader: the leader before may have ended while it waited for agents. Then there are leases that it did not end in time.
-func TestWaitForAgentsAfterAnotherLeader(t *testing.T) {
+// TestWaitIsLongIfLeasesRanOut: a lease counts only if its client may have renewed it unseen.
+func TestWaitIsLongIfLeasesRanOut(t *testing.T) {
 	for _, tc := range []struct {
 		fed, ended, entry, now time.Duration // since the lease ran out: the source's newest batch, when a leader last ended leases, the newest entry, and when the next leader begins
 		want                   bool
@@ -202,9 +206,9 @@ func TestWaitForAgentsAfterAnotherLeader(t *testing.T) {
 		s := newAfterOutage("kea")
 		out := s.clock.Add(time.Hour)
 		s.clock, s.ended, s.last["kea"] = out.Add(tc.entry), out.Add(tc.ended), out.Add(tc.fed)
-		n := leaderAt(s, out.Add(tc.now), noFeeders)
-		if got := n.what != nothing; got != tc.want {
-			t.Errorf("%+v: the leader waits: %v", tc, got)
+		s.recover(out.Add(tc.now))
+		if got := leaderAt(s, out.Add(tc.now), noFeeders).agents.ranOut; got != tc.want {
+			t.Errorf("%+v: the leader waits long: %v", tc, got)
 		}
 	}
 }
@@ -222,7 +226,6 @@ func TestWaitForAgentsAfterARestoration(t *testing.T) {
 		{2 * time.Hour, 2 * time.Hour, usual().AwaitAgents},
 	} {
 		s := newAfterOutage("kea")
-		s.alive = []fsm.SourceState{{Name: "kea", Bindings: 1, Epochs: []fsm.EpochState{{Epoch: 1}}}} // its agent may have begun
 		now := s.clock.Add(tc.since)
 		s.store.BeginHistory(now)
 		s.clock, s.ended = now, now.Add(-tc.ended)
@@ -237,17 +240,6 @@ func TestWaitForAgentsAfterARestoration(t *testing.T) {
 			if want := waited < tc.waits; waits != want {
 				t.Errorf("%+v, after %v: the leader waits: %v", tc, waited, waits)
 			}
-		}
-	}
-}
-
-func TestCauseOfWaitingForAgents(t *testing.T) {
-	for want, o := range map[notfresh.Cause]*agentWait{
-		notfresh.Outage:   {},
-		notfresh.Restored: {revived: map[string]uint64{"kea": 1}},
-	} {
-		if o.cause() != want {
-			t.Errorf("%q has the cause %q, want %q", o.explain("kea"), o.cause(), want)
 		}
 	}
 }

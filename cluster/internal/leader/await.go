@@ -4,14 +4,13 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/internal/clustertime"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
 // subject is what a new leader waits for, before it ends leases and confirms reads. A term goes only forward through these:
 //
 //	theClock ──► theList ────► nothing    after an outage
-//	theClock ──► theAgents ──► nothing    after a restore or a recovery; at old format levels also after an outage (legacy.go)
+//	theClock ──► theAgents ──► nothing    after a restore or a recovery
 //	theClock ──► nothing                  after an ordinary election
 type subject uint8
 
@@ -38,8 +37,6 @@ func (s *sources) toAwait(now binding.Time, at time.Duration, restarted bool) aw
 	switch revived := s.revived(); {
 	case len(revived) > 0:
 		return s.toAwaitOfAgents(now, at, revived)
-	case !fsm.SwitchesAt(s.sm.Level()).AwaitsSources:
-		return s.toAwaitWithoutList(now, at)
 	case (restarted || now.Sub(s.lastEnded()) >= shortestOutage) && len(s.toList(now)) > 0:
 		return awaited{what: theList, outageEnd: now}
 	}

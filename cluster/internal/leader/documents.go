@@ -27,14 +27,14 @@ func (l *Leader) ChangeDocument(ctx context.Context, kind fsm.DocumentKind, auth
 }
 
 func (l *Leader) storeDocument(ctx context.Context, kind fsm.DocumentKind, author string, change func(fsm.Document) ([]byte, error)) (fsm.Document, error) {
-	if err := l.awaitDocumentLevel(ctx); err != nil {
-		return fsm.Document{}, err
-	}
 	select {
 	case l.editing <- struct{}{}:
 		defer func() { <-l.editing }()
 	case <-ctx.Done():
 		return fsm.Document{}, fmt.Errorf("wait for another change: %w", context.Cause(ctx))
+	}
+	if err := l.leads(l.current.Load(), ready); err != nil { // a new cluster may not have reached the floor
+		return fsm.Document{}, err
 	}
 	// A deposed leader must not answer "nothing to change" from an old copy. Only Raft is asked: reads may be held for agents.
 	if _, err := l.commit(ctx, fsm.AppendTick(nil, 0)); err != nil {
@@ -57,35 +57,6 @@ func (l *Leader) storeDocument(ctx context.Context, kind fsm.DocumentKind, autho
 		return fsm.Document{}, err
 	}
 	return l.documents.Newest(kind), nil
-}
-
-// awaitDocumentLevel waits until the format level for documents is active. If some members cannot read that level, the error names them.
-func (l *Leader) awaitDocumentLevel(ctx context.Context) error {
-	for !fsm.SwitchesAt(l.sm.Level()).Documents {
-		if err := l.takesOwnEntries(l.current.Load()); err != nil {
-			return err
-		}
-		var steps []string
-		members, reads := l.replica.Members(), map[string]uint32{}
-		for d := range l.survey.DescribeAll(ctx, members) {
-			reads[d.Member.ID] = d.MaxLevel
-		}
-		for _, m := range members {
-			if level, answers := reads[m.ID]; !answers {
-				steps = append(steps, fmt.Sprintf("start or remove %s, which does not answer", m.Name))
-			} else if !fsm.SwitchesAt(level).Documents {
-				steps = append(steps, "upgrade "+m.Name)
-			}
-		}
-		if len(steps) > 0 {
-			return fmt.Errorf("%w: this needs format level %d, and the cluster is at level %d: %s",
-				contract.ErrTooOld, fsm.DocumentLevel, l.sm.Level(), strings.Join(steps, "; "))
-		}
-		if !routine.Pause(ctx, routine.RetryPause) {
-			return fmt.Errorf("wait for format level %d: %w", fsm.DocumentLevel, context.Cause(ctx))
-		}
-	}
-	return nil
 }
 
 // memberPause is how long the leader waits before it asks members again which documents they have in force.

@@ -47,6 +47,8 @@ type Machine interface {
 	Level() uint32
 	MaxLevel() uint32
 	Checkpoint() (c fsm.Checkpoint, due bool)
+	Ended() binding.Time
+	Sources() []fsm.SourceState
 }
 
 // Deps holds the dependencies of a Leader.
@@ -84,7 +86,7 @@ type Leader struct {
 // New returns a Leader. It starts nothing.
 func New(cfg Config, d Deps) *Leader {
 	return &Leader{cfg: cfg, replica: d.Replica, survey: d.Survey, time: d.Time, documents: d.Documents, sm: d.Machine, log: d.Logger,
-		feeders: d.Feeders, sources: newSources(cfg, d.Machine), queue: newQueue(cfg.MaxInFlight, d.Replica.Requests()), editing: make(chan struct{}, 1)}
+		feeders: d.Feeders, sources: &sources{cfg, d.Machine}, queue: newQueue(cfg.MaxInFlight, d.Replica.Requests()), editing: make(chan struct{}, 1)}
 }
 
 // Run leads each term for which Raft elects this node, until ctx ends. It also calls duty in each term, once the leader is ready. duty must
@@ -200,7 +202,7 @@ func (l *Leader) CommitIndex() (contract.ReadIndex, error) {
 		return contract.ReadIndex{}, fmt.Errorf("%w, or not ready yet", contract.ErrNotLeader)
 	}
 	if a.what == theAgents {
-		return contract.ReadIndex{}, notfresh.With(a.agents.cause(), fmt.Errorf("%w: %s", contract.ErrNotFresh, a.agents.why))
+		return contract.ReadIndex{}, notfresh.With(notfresh.Restored, fmt.Errorf("%w: %s", contract.ErrNotFresh, a.agents.why))
 	}
 	return contract.ReadIndex{Index: r.CommitIndex(), Term: t.number}, nil // read after the checks: before the node led, it knew of fewer commits
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/leasehold/leasehold/cluster/internal/contract"
 	"github.com/leasehold/leasehold/cluster/internal/routine"
 	"github.com/leasehold/leasehold/fsm"
 )
@@ -24,6 +23,20 @@ func (l *Leader) raiseLevel(ctx context.Context) {
 	}
 }
 
+// reachFloor ends the prologue of a new cluster's log, before anything else is proposed. It takes the highest level that all members read. If
+// one does not answer, it takes the floor, which every founder reads. false: the term ended first.
+func (t *term) reachFloor(ctx context.Context) bool {
+	for t.sm.Level() < fsm.FloorLevel {
+		if t.raiseOnce(ctx) == nil {
+			break
+		}
+		if _, err := t.commit(ctx, fsm.AppendLevel(nil, fsm.FloorLevel)); err != nil && !routine.Pause(ctx, routine.RetryPause) {
+			return false
+		}
+	}
+	return true
+}
+
 // raiseOnce asks the members for their levels twice: the second time while no member can join. So members that do not answer do not
 // block nodes that want to join.
 func (l *Leader) raiseOnce(ctx context.Context) error {
@@ -38,7 +51,7 @@ func (l *Leader) raiseOnce(ctx context.Context) error {
 	if _, err := l.commit(ctx, fsm.AppendLevel(nil, level)); err != nil {
 		return err
 	}
-	l.log.Info("format level raised; older versions can no longer join", "level", level)
+	l.log.Info("format level raised; versions that cannot read it can no longer join", "level", level)
 	return nil
 }
 
@@ -53,14 +66,14 @@ func (l *Leader) readByAll(ctx context.Context) (uint32, error) {
 	lowest := ""
 	for d := range l.survey.DescribeAll(ctx, members) {
 		delete(silent, d.Member.ID)
-		if reads := contract.ReadableLevel(d.MaxLevel); reads < level {
-			level, lowest = reads, d.Member.Name
+		if d.MaxLevel < level {
+			level, lowest = d.MaxLevel, d.Member.Name
 		}
 	}
 	for id, name := range silent {
 		return 0, fmt.Errorf("member %s (%s) does not answer", name, id)
 	}
-	if level <= active || len(members) == 0 {
+	if level <= active || level < fsm.FloorLevel || len(members) == 0 {
 		return 0, fmt.Errorf("member %q reads format levels only up to %d", lowest, level)
 	}
 	return level, nil

@@ -72,7 +72,7 @@ func (s *sources) toList(now binding.Time) []uint16 {
 	_, listed := v.Awaited()
 	long := now.Sub(s.lastEnded()) >= s.cfg.OutageGap // otherwise no lease has run out unseen: clients renew long before the end
 	mayHaveKept := map[string]bool{}
-	for _, x := range s.all() {
+	for _, x := range s.sm.Sources() {
 		status, _ := v.Completeness(x.Name)
 		mayHaveKept[x.Name] = status.Expected || long && x.Bindings > 0 && isFedByProgram(x, status)
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/survey"
 	"github.com/leasehold/leasehold/cluster/membership"
 	"github.com/leasehold/leasehold/cluster/transport"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
@@ -67,7 +66,7 @@ func (t *term) watchReach(ctx context.Context) {
 		if t.replica.Instant()-since < callPatience<<min(t.gaveWay.Load(), mostDoublings) {
 			continue
 		}
-		if (isCalled || t.lacksAgent()) && !t.hearsOlderNode(ctx) && t.giveWay(ctx, why) {
+		if (isCalled || t.lacksAgent()) && t.giveWay(ctx, why) {
 			t.gaveWay.Add(1)
 		}
 		since = t.replica.Instant()
@@ -77,7 +76,7 @@ func (t *term) watchReach(ctx context.Context) {
 // getsLargePackets reports whether large packets arrive from any other member. It returns true if that cannot be tested.
 func (t *term) getsLargePackets(ctx context.Context) bool {
 	prober, ok := t.replica.Prober().(*transport.Transport)
-	if !ok || !fsm.SwitchesAt(t.sm.Level()).Probes {
+	if !ok {
 		return true
 	}
 	return slices.ContainsFunc(t.replica.Members(), func(m contract.Member) bool {
@@ -95,16 +94,6 @@ func (t *term) lacksAgent() bool {
 		status, _ := v.Completeness(x.Name)
 		return status.Expected && t.time.Now().Sub(status.Complete) > callPatience/2
 	})
-}
-
-// hearsOlderNode reports whether another member answers that is too old to call its leader.
-func (t *term) hearsOlderNode(ctx context.Context) bool {
-	for d := range t.survey.DescribeAll(ctx, t.replica.Members()) {
-		if d.NodeID != t.replica.ID() && !fsm.SwitchesAt(d.MaxLevel).CallsLeader {
-			return true
-		}
-	}
-	return false
 }
 
 // giveWay hands leadership to any other voter, if possible to one that is alive by gossip. It reports whether the term has ended.

@@ -12,41 +12,17 @@ import (
 
 // sources tells from the state machine which sources a new leader must wait for. It reads no clock, and changes nothing.
 type sources struct {
-	cfg   Config
-	sm    Machine
-	ended func() binding.Time // when a leader last ended the leases that had run out; 0: not known
-	all   func() []fsm.SourceState
-}
-
-// cluster.StateMachine is released, so it cannot get these methods.
-type (
-	expiryClock  interface{ Ended() binding.Time }
-	sourceLister interface{ Sources() []fsm.SourceState }
-)
-
-var (
-	_ expiryClock  = (*fsm.FSM)(nil)
-	_ sourceLister = (*fsm.FSM)(nil)
-)
-
-func newSources(cfg Config, sm Machine) *sources {
-	s := &sources{cfg: cfg, sm: sm, ended: func() binding.Time { return 0 }, all: func() []fsm.SourceState { return nil }}
-	if m, ok := sm.(expiryClock); ok {
-		s.ended = m.Ended
-	}
-	if m, ok := sm.(sourceLister); ok {
-		s.all = m.Sources
-	}
-	return s
+	cfg Config
+	sm  Machine
 }
 
 // lastEnded returns when a leader last ended the leases that had run out. A term in which the leader only waited does not count.
-func (s *sources) lastEnded() binding.Time { return cmp.Or(s.ended(), s.sm.Clock()) }
+func (s *sources) lastEnded() binding.Time { return cmp.Or(s.sm.Ended(), s.sm.Clock()) }
 
 // newestBatches returns when each source sent its newest batch, by cluster time.
 func (s *sources) newestBatches() map[string]binding.Time {
 	out := map[string]binding.Time{}
-	for _, x := range s.all() {
+	for _, x := range s.sm.Sources() {
 		out[x.Name] = x.LastBatch
 	}
 	return out
@@ -60,7 +36,7 @@ func (s *sources) revived() map[string]uint64 {
 		return nil
 	}
 	out := map[string]uint64{} // fsm.FSM.Succeed starts the history after the newest end of a lease
-	for _, x := range s.all() {
+	for _, x := range s.sm.Sources() {
 		if x.Bindings > 0 {
 			out[x.Name] = x.Bindings
 		}

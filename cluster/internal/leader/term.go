@@ -76,7 +76,10 @@ func (t *term) run(ctx context.Context, duty func(context.Context)) {
 	defer cancel()
 	// The clock's first step must come before the first leases, or it shortens them.
 	work.Go(func() { t.keepClock(ctx) })
-	if !t.createCluster(ctx) || !t.commitFirstEntry(ctx) || t.documents.Wait(ctx) != nil { // the leader judges callers by the newest revocations
+	if !t.createCluster(ctx) || !t.reachFloor(ctx) || !t.commitFirstEntry(ctx) {
+		return
+	}
+	if t.documents.Wait(ctx) != nil { // the leader judges callers by the newest revocations
 		return
 	}
 	work.Go(func() { t.notifyCommits(ctx) })

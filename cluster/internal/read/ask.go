@@ -11,7 +11,6 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/routine"
 	"github.com/leasehold/leasehold/cluster/internal/survey"
 	"github.com/leasehold/leasehold/cluster/transport"
-	"github.com/leasehold/leasehold/fsm"
 )
 
 // ReadIndex returns a log index that covers every entry committed before the call. It works on any node. While a request to the leader is in
@@ -56,21 +55,13 @@ func (c *Confirmer) askLeader(ctx context.Context, id raft.ServerID, addr raft.S
 	if err != nil {
 		return contract.ReadIndex{}, false, fmt.Errorf("%w: %w", contract.ErrNoLeader, err)
 	}
-	return c.peers.ReadIndexFor(ctx, peer, c.replica.ClusterID(), contract.Reader{NodeID: c.replica.ID(), LastIndex: last})
-}
-
-// noWitness is a Peers that cannot say who asks. The leader then always has other voters confirm its term.
-type noWitness struct{ contract.Peers }
-
-func (p noWitness) ReadIndexFor(ctx context.Context, addr, clusterID string, _ contract.Reader) (contract.ReadIndex, bool, error) {
-	ri, err := p.ReadIndex(ctx, addr, clusterID)
-	return ri, true, err
+	return c.peers.ReadIndex(ctx, peer, c.replica.ClusterID(), contract.Reader{NodeID: c.replica.ID(), LastIndex: last})
 }
 
 // askByRaftPort asks another node for its read index or term without gRPC. If ok is false, there is no answer, and the caller asks by gRPC.
 func (c *Confirmer) askByRaftPort(ctx context.Context, id raft.ServerID, addr raft.ServerAddress, r transport.IndexRequest) (a transport.IndexAnswer, ok bool) {
 	r.NodeID, r.ClusterID = c.replica.ID(), c.replica.ClusterID()
-	if c.replica.Asker() == nil || r.ClusterID == "" || !fsm.SwitchesAt(c.sm.Level()).IndexOnRaftPort {
+	if c.replica.Asker() == nil || r.ClusterID == "" {
 		return a, false
 	}
 	a, err := c.replica.Asker().AskIndex(ctx, id, addr, r)

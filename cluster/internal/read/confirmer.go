@@ -24,7 +24,6 @@ type Machine interface {
 	Wait(ctx context.Context, index uint64) error
 	Applied() uint64
 	Feed() *watch.Feed
-	Level() uint32
 }
 
 // Leader is what reads need of this node's work as leader.
@@ -53,7 +52,7 @@ type Confirmer struct {
 	documents *documents.Enforcer
 	leader    Leader
 	sm        Machine
-	peers     contract.WitnessPeers
+	peers     contract.Peers
 
 	asReader    *rounds       // of askIndex
 	asLeader    *rounds       // of confirmIndex
@@ -65,10 +64,7 @@ type Confirmer struct {
 
 // New returns a Confirmer whose CatchUp waits for at most hold. It starts nothing.
 func New(hold time.Duration, d Deps) *Confirmer {
-	c := &Confirmer{hold: hold, replica: d.Replica, survey: d.Survey, documents: d.Documents, leader: d.Leader, sm: d.Machine, peers: noWitness{d.Peers}}
-	if peers, ok := d.Peers.(contract.WitnessPeers); ok {
-		c.peers = peers
-	}
+	c := &Confirmer{hold: hold, replica: d.Replica, survey: d.Survey, documents: d.Documents, leader: d.Leader, sm: d.Machine, peers: d.Peers}
 	c.confirmedAt.Store(-1)
 	c.asReader, c.asLeader = newRounds(c.askIndex), newRounds(c.confirmIndex)
 	return c

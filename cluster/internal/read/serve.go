@@ -17,22 +17,13 @@ import (
 	"github.com/leasehold/leasehold/cluster/transport"
 )
 
-// ServeReadIndex answers another node's request for a read index. This node must be the leader, and clusterID is the cluster id of the
-// requesting node. Errors: ErrNotLeader, ErrWrongCluster, ErrNotRunning, or the error of ctx.
-func (c *Confirmer) ServeReadIndex(ctx context.Context, clusterID string) (contract.ReadIndex, error) {
-	if err := c.replica.SameCluster(clusterID); err != nil {
-		return contract.ReadIndex{}, err
-	}
-	return c.asLeader.join(ctx)
-}
-
-// ServeReadIndexFor is like ServeReadIndex, but its Reader argument identifies the requesting node. Unless Reader.Idle is set, the leader
-// afterwards notifies that node of each commit immediately.
+// ServeReadIndex answers the request of the node by for a read index. This node must be the leader of that node's cluster. Unless by.Idle is
+// set, it afterwards notifies that node of each commit immediately. Errors: ErrNotLeader, ErrWrongCluster, ErrNotRunning, or the error of ctx.
 //
 // If the requesting node and the leader together are a majority of the voters, the leader asks no other voter, and "confirmed" is
 // false. The index is then valid only if the requesting node is not in a newer term when the answer arrives. This check is as safe as a
 // confirmation by other voters, because the requesting node checks its term after the call began (see confirmIndex).
-func (c *Confirmer) ServeReadIndexFor(ctx context.Context, clusterID string, by contract.Reader) (ri contract.ReadIndex, confirmed bool, err error) {
+func (c *Confirmer) ServeReadIndex(ctx context.Context, clusterID string, by contract.Reader) (ri contract.ReadIndex, confirmed bool, err error) {
 	if err := c.replica.SameCluster(clusterID); err != nil {
 		return contract.ReadIndex{}, false, err
 	}
@@ -62,7 +53,7 @@ func (c *Confirmer) ServeOnRaftPort(ctx context.Context, r transport.IndexReques
 	if r.TermOnly {
 		return c.serveTerm(r.ClusterID)
 	}
-	ri, confirmed, err := c.ServeReadIndexFor(ctx, r.ClusterID, contract.Reader{NodeID: r.NodeID, LastIndex: r.LastIndex, Idle: r.Idle})
+	ri, confirmed, err := c.ServeReadIndex(ctx, r.ClusterID, contract.Reader{NodeID: r.NodeID, LastIndex: r.LastIndex, Idle: r.Idle})
 	return transport.IndexAnswer{Index: ri.Index, Term: ri.Term, Unproven: !confirmed}, err
 }
 

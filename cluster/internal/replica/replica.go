@@ -40,6 +40,7 @@ type Machine interface {
 	raft.BatchingFSM
 	Applied() uint64
 	Settings() fsm.Settings
+	RaisedAt() uint64
 }
 
 // Deps is the part of cluster.Deps that a Replica needs. The fields are documented there.

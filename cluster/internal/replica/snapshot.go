@@ -70,6 +70,7 @@ func openSnapshot(future raft.SnapshotFuture) (io.ReadCloser, error) {
 const longestSnapshotWait = time.Minute
 
 // SnapshotByBytes takes a snapshot when the log has grown by enough octets (see Config.SnapshotBytes). Raft itself counts only entries.
+// It also takes one after the format level has risen: see fsm.FSM.RaisedAt.
 func (rep *Replica) SnapshotByBytes(ctx context.Context) {
 	for wait := time.Second; routine.Pause(ctx, wait); {
 		due, err := rep.storage.SnapshotDue(rep.cfg.SnapshotBytes)
@@ -77,7 +78,7 @@ func (rep *Replica) SnapshotByBytes(ctx context.Context) {
 			rep.log.Warn("cannot find out whether a snapshot is due; retrying", "error", err)
 			rep.storage.SnapshotFailed(err)
 		}
-		if !due {
+		if !due && rep.sm.RaisedAt() <= rep.storage.SnapshotIndex() {
 			wait = time.Second
 			continue
 		}

@@ -1,6 +1,7 @@
 package roster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/replica"
 	"github.com/leasehold/leasehold/cluster/internal/routine"
 	"github.com/leasehold/leasehold/cluster/membership"
+	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
@@ -96,9 +98,13 @@ func (ro *Roster) becomeMember(ctx context.Context) (what string, err error) {
 	var founded []clustered
 	var fresh []founder
 	var silent []error
+	tooOld := map[string]error{} // by node id
 	for _, p := range ro.sortedPeers() {
 		m := contract.Member{ID: p.ID, Name: p.Name, GRPCAddress: p.GRPCAddress}
 		d, err := ro.survey.Describe(ctx, m)
+		if err == nil && d.MaxLevel < fsm.FloorLevel {
+			tooOld[p.ID] = fmt.Errorf("%w: node %s (%s) runs a release before %s: upgrade it first (docs/upgrade.md)", contract.ErrTooOld, p.Name, p.ID, fsm.FloorRelease)
+		}
 		switch {
 		case err != nil && p.State == membership.Alive:
 			silent = append(silent, fmt.Errorf("ask %s (%s): %w", p.Name, p.ID, err))
@@ -114,6 +120,9 @@ func (ro *Roster) becomeMember(ctx context.Context) (what string, err error) {
 		}
 	}
 	members, err := ro.meant(ctx, founded)
+	for _, m := range members {
+		err = cmp.Or(err, tooOld[m.ID])
+	}
 	if err != nil {
 		return "cannot join a cluster yet; retrying", err
 	}
@@ -122,6 +131,11 @@ func (ro *Roster) becomeMember(ctx context.Context) (what string, err error) {
 	}
 	if len(silent) > 0 { // silent nodes may already have a cluster: do not create a second one
 		return "cannot create the cluster yet; retrying", errors.Join(silent...)
+	}
+	for _, f := range fresh {
+		if err := tooOld[f.ID]; err != nil {
+			return "cannot create the cluster yet; retrying", err
+		}
 	}
 	return "cannot create the cluster yet; retrying", ro.foundWith(ctx, fresh)
 }

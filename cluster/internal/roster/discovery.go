@@ -86,7 +86,10 @@ func (ro *Roster) founds(others bool) bool {
 // unheard returns the addresses of other nodes in cluster.join at which nobody answers. The disk of this node may have been emptied, and
 // those nodes may have its old cluster: after a power cut they perhaps only start later.
 func (ro *Roster) unheard() (out []string) {
-	for _, seed := range ro.surroundings.Seeds() {
+	if ro.discovery == nil {
+		return nil
+	}
+	for _, seed := range ro.discovery.Seeds() {
 		if !seed.Self && !seed.Hidden && len(seed.Peers) == 0 {
 			out = append(out, seed.Address)
 		}
@@ -95,10 +98,10 @@ func (ro *Roster) unheard() (out []string) {
 }
 
 // named returns those of founded that are at the addresses in cluster.join. others reports whether cluster.join has an address of another
-// node. It returns all of founded if the Discovery cannot list these addresses, or if only an unidentified node answers there.
+// node. It returns all of founded if only an unidentified node answers there.
 func (ro *Roster) named(founded []clustered) (named []clustered, others bool) {
 	at, hidden := map[string]bool{}, false
-	for _, seed := range ro.surroundings.Seeds() {
+	for _, seed := range ro.discovery.Seeds() {
 		hidden = hidden || seed.Hidden
 		others = others || !seed.Self || len(seed.Peers) > 0
 		for _, id := range seed.Peers {
@@ -111,18 +114,15 @@ func (ro *Roster) named(founded []clustered) (named []clustered, others bool) {
 	return named, others
 }
 
-// claiming returns the nodes whose cluster has a member at this node's address. If Peers cannot list members, it returns all nodes.
+// claiming returns the nodes whose cluster has a member at this node's address.
 func (ro *Roster) claiming(ctx context.Context, founded []clustered) ([]clustered, error) {
-	if ro.memberAsker == nil {
-		return founded, nil
-	}
 	claims, errs := map[string]bool{}, map[string]error{}
 	for _, s := range founded {
 		if _, known := claims[s.key()]; known {
 			continue
 		}
 		call, cancel := context.WithTimeout(ctx, ro.cfg.RaftStallTimeout)
-		members, err := ro.memberAsker.Members(call, s.GRPCAddress)
+		members, err := ro.peers.Members(call, s.GRPCAddress)
 		cancel()
 		if err != nil {
 			errs[s.key()] = fmt.Errorf("ask %s (%s) whether its cluster has a member at this node's address: %w", s.Name, s.ID, err)

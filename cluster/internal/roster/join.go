@@ -81,7 +81,7 @@ func (ro *Roster) confirmRemoval(ctx context.Context, id string) error {
 // which levels it reads. If an operator adds it, the request does not say that, so the node is asked.
 func (ro *Roster) canRead(ctx context.Context, r contract.JoinRequest) error {
 	active := ro.sm.Level()
-	if r.MaxLevel == 0 && contract.ReadableLevel(r.MaxLevel) < active {
+	if r.MaxLevel == 0 {
 		ctx, cancel := context.WithTimeout(ctx, survey.Timeout)
 		defer cancel()
 		d, err := ro.survey.Describe(ctx, contract.Member{ID: r.ID, GRPCAddress: r.GRPCAddress})
@@ -90,9 +90,9 @@ func (ro *Roster) canRead(ctx context.Context, r contract.JoinRequest) error {
 		}
 		r.MaxLevel = d.MaxLevel
 	}
-	if reads := contract.ReadableLevel(r.MaxLevel); reads < active {
+	if r.MaxLevel < active {
 		return fmt.Errorf("%w: node %s (%s) reads format levels up to %d, the cluster is at level %d: run the same version as the other nodes",
-			contract.ErrTooOld, r.Name, r.ID, reads, active)
+			contract.ErrTooOld, r.Name, r.ID, r.MaxLevel, active)
 	}
 	return nil
 }

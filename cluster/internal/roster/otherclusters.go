@@ -22,10 +22,10 @@ type OtherCluster struct {
 // otherwise a new node may be unable to decide which cluster to join.
 func (ro *Roster) OtherClusters() []OtherCluster {
 	var out []OtherCluster
-	if ro.replica.ClusterID() == "" {
+	if ro.discovery == nil || ro.replica.ClusterID() == "" {
 		return nil
 	}
-	for _, p := range ro.surroundings.Foreign() { // by cluster, then by name
+	for _, p := range ro.discovery.Foreign() { // by cluster, then by name
 		if len(out) == 0 || out[len(out)-1].ID != p.ClusterID {
 			out = append(out, OtherCluster{ID: p.ClusterID})
 		}

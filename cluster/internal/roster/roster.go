@@ -13,7 +13,6 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/contract"
 	"github.com/leasehold/leasehold/cluster/internal/replica"
 	"github.com/leasehold/leasehold/cluster/internal/survey"
-	"github.com/leasehold/leasehold/cluster/membership"
 )
 
 // Config is the part of cluster.Config that the roster needs. The fields are documented there.
@@ -59,9 +58,6 @@ type Roster struct {
 	accepting   func() error
 	confirmedAt func() time.Duration
 
-	surroundings surroundings
-	memberAsker  MemberAsker // nil if peers cannot list members
-
 	founders     atomic.Pointer[string]
 	unclear      atomic.Pointer[string]
 	voteRequests sync.Map // by node id: whether the node has asked this node, as leader, for a vote
@@ -69,35 +65,9 @@ type Roster struct {
 
 // New returns a Roster. It starts nothing.
 func New(cfg Config, d Deps) *Roster {
-	ro := &Roster{cfg: cfg, replica: d.Replica, survey: d.Survey, sm: d.Machine, peers: d.Peers, discovery: d.Discovery, log: d.Logger,
-		accepting: d.Accepting, confirmedAt: d.ConfirmedAt, surroundings: unknownSurroundings{}}
-	if s, ok := d.Discovery.(surroundings); ok {
-		ro.surroundings = s
-	}
-	ro.memberAsker, _ = d.Peers.(MemberAsker)
-	return ro
+	return &Roster{cfg: cfg, replica: d.Replica, survey: d.Survey, sm: d.Machine, peers: d.Peers, discovery: d.Discovery, log: d.Logger,
+		accepting: d.Accepting, confirmedAt: d.ConfirmedAt}
 }
-
-// MemberAsker is a Peers that can ask another node for the members of its cluster. Peers is released, so it cannot get that method.
-type MemberAsker interface {
-	Members(ctx context.Context, addr string) ([]contract.Member, error)
-}
-
-// surroundings is the optional methods of a Discovery. *membership.Gossip has them.
-type surroundings interface {
-	// Seeds returns the addresses in cluster.join, and the nodes that were found at each.
-	Seeds() []membership.Seed
-	// Foreign returns the nodes of other clusters that appear in this cluster's gossip.
-	Foreign() []membership.Peer
-}
-
-var _ surroundings = (*membership.Gossip)(nil)
-
-// unknownSurroundings stands in for a Discovery that lacks these methods. Any node may be behind its one address.
-type unknownSurroundings struct{}
-
-func (unknownSurroundings) Seeds() []membership.Seed   { return []membership.Seed{{Hidden: true}} }
-func (unknownSurroundings) Foreign() []membership.Peer { return nil }
 
 // Founders returns a digest of the nodes with which this one would create a cluster, or "" before its first attempt.
 func (ro *Roster) Founders() string { return *cmp.Or(ro.founders.Load(), new(string)) }

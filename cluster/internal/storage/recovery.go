@@ -24,7 +24,7 @@ type RecoveryPlan struct {
 	NewID   string       `json:"new_id"`
 	Address string       `json:"address"` // of this node, as the membership carries it
 	Backup  string       `json:"backup"`
-	Lost    []LostMember `json:"lost,omitempty"` // every other member; older versions saved none
+	Lost    []LostMember `json:"lost,omitempty"` // every other member
 }
 
 // LostMember is a member that a recovery gives up.
@@ -33,6 +33,9 @@ type LostMember struct {
 	Name        string `json:"name"`
 	GRPCAddress string `json:"grpc_address"`
 }
+
+// IsConversion reports whether a node has begun this by itself, to convert the data of an older release.
+func (p *RecoveryPlan) IsConversion() bool { return p.NewID == p.OldID }
 
 // Servers is the recovered cluster's membership.
 func (p *RecoveryPlan) Servers() []raft.Server {
@@ -72,8 +75,16 @@ func ReadRecoveryPlan(dir string) (*RecoveryPlan, error) {
 // BeginRecovery copies the node's files into a new folder, which it notes in the plan, and then saves the plan.
 func (s *Storage) BeginRecovery(p *RecoveryPlan) error {
 	p.Backup = filepath.Join(s.dir, "before-recovery-"+time.Now().UTC().Format("20060102T150405.000Z"))
-	if err := backup(s.dir, p.Backup); err != nil {
-		return errors.Join(fmt.Errorf("copy the node's files: %w: nothing was changed", err), os.RemoveAll(p.Backup))
+	draft := filepath.Join(s.dir, "before-recovery"+unfinished) // a node that is killed in each attempt must not fill its disk
+	err := os.RemoveAll(draft)
+	if err == nil {
+		err = backup(s.dir, draft)
+	}
+	if err == nil {
+		err = os.Rename(draft, p.Backup)
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("copy the node's files: %w: nothing was changed", err), os.RemoveAll(draft))
 	}
 	return p.save(s.dir)
 }

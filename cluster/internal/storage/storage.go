@@ -68,7 +68,7 @@ func Open(dir string, o Options) (*Storage, error) {
 		o.Failed = func(error) {}
 	}
 	s := &Storage{dir: dir, bolt: bolt}
-	if err := s.open(dir, o); err != nil {
+	if err := s.open(o); err != nil {
 		return nil, errors.Join(withRepairHint(dir, err), bolt.Close())
 	}
 	return s, nil
@@ -92,8 +92,9 @@ func OpenStopped(dir string, logger *slog.Logger) (Identity, *Storage, error) {
 	return id, st, nil
 }
 
-func (s *Storage) open(dir string, o Options) error {
-	logger := o.Logger
+// assemble makes the stores on top of the log's file. It reads nothing.
+func (s *Storage) assemble(o Options) error {
+	dir, logger := s.dir, o.Logger
 	disk := &disk{broken: o.Failed, host: o.Host, explain: func(err error) error {
 		if errors.Is(err, raftlog.ErrDamaged) {
 			err = withRepairHint(dir, err)
@@ -109,6 +110,15 @@ func (s *Storage) open(dir string, o Options) error {
 	if err != nil {
 		return fmt.Errorf("make log cache: %w", err)
 	}
+	s.snapshots = &snapshotStore{dir: filepath.Join(dir, snapshotsDir), storage: s, logger: logger, rest: time.Sleep}
+	return nil
+}
+
+func (s *Storage) open(o Options) error {
+	dir, logger := s.dir, o.Logger
+	if err := s.assemble(o); err != nil {
+		return err
+	}
 	if err := removeUnfinished(filepath.Join(dir, snapshotsDir), logger); err != nil {
 		return err
 	}
@@ -116,7 +126,7 @@ func (s *Storage) open(dir string, o Options) error {
 	if err != nil {
 		return fmt.Errorf("open snapshots in %q: %w", dir, err)
 	}
-	s.snapshots = &snapshotStore{SnapshotStore: files, dir: filepath.Join(dir, snapshotsDir), storage: s, logger: logger, rest: time.Sleep}
+	s.snapshots.SnapshotStore = files
 	newest, err := s.snapshots.verify()
 	if err != nil {
 		return err
@@ -128,8 +138,14 @@ func (s *Storage) open(dir string, o Options) error {
 	if err := s.dropStale(newest.Index, newest.Term); err != nil { // a crash came between the snapshot and this
 		return err
 	}
+	if err := s.dropFirstEntry(); err != nil {
+		return err
+	}
 	return s.beginReplay(newest.Index)
 }
+
+// SnapshotIndex returns the index of the newest snapshot's last entry; 0 if there is none.
+func (s *Storage) SnapshotIndex() uint64 { return s.log.snapshotIndex() }
 
 // HasState reports whether the node has a Raft log or a snapshot of its own.
 func (s *Storage) HasState() (bool, error) {

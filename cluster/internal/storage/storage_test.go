@@ -33,8 +33,8 @@ func TestReplayCountsAsLogSinceSnapshot(t *testing.T) {
 	if got := st.log.bytes.Load(); got != 1000 {
 		t.Errorf("octets written: %d, want 1000", got)
 	}
-	again := &Storage{bolt: st.bolt}
-	errtest.Must(t, again.open(dir, Options{Logger: slog.New(slog.DiscardHandler), Failed: func(error) {}}))
+	again := &Storage{dir: dir, bolt: st.bolt}
+	errtest.Must(t, again.open(Options{Logger: slog.New(slog.DiscardHandler), Failed: func(error) {}}))
 	var l raft.Log
 	for range 3 { // replayed, then read again for a follower
 		for i := range uint64(10) {

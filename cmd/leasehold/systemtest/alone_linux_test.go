@@ -18,9 +18,6 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// beforePartialAnswers is the commit of 0.5.0, the last release that knows no partial answers.
-const beforePartialAnswers = "ab3d144d"
-
 const (
 	aloneAddress4 = "198.51.100.7"
 	aloneLease4   = `{"address":"` + aloneAddress4 + `","mac":"02:00:5e:00:53:01","valid":3600}`
@@ -53,7 +50,7 @@ func (c *nsCluster) restartAlone(n *nsNode) {
 // answer as the lease's end.
 func TestReleasedRequestorsAndPartialAnswers(t *testing.T) {
 	t.Parallel()
-	former := formerBinary(t, beforePartialAnswers)
+	former := formerBinary(t, lastRelease)
 	r := newRoutesRigOn(t, startNSCluster(t, 3, "leasequery.listen_ipv4=0.0.0.0:67", `requestors=[{name: lab, prefixes: ["2001:db8:547::/64", "192.0.2.0/24"]}]`), "")
 	lone := r.Nodes[2]
 	servers := "--server=" + r.node.Leasequery + "," + lone.Leasequery
@@ -79,7 +76,7 @@ func TestReleasedRequestorsAndPartialAnswers(t *testing.T) {
 	awaitCopy()
 
 	r.restartAlone(lone)
-	awaitPrinted(t, r.router, customerPrefix(1), former, "query", "link-address", routesGateways["cust1"], "--stream", "--rounds=1", "--server", lone.Leasequery)
+	awaitPrinted(t, r.router, customerPrefix(1), former, "query", "link-address", routesGateways["cust1"], "--partial", "--rounds=1", "--server", lone.Leasequery)
 	const nothingFound = 3 // an exit status
 	for _, query := range []string{
 		"link-address 2001:db8:1::1", "link-address 2001:db8:1::1 --stream", "link-address 2001:db8:2::1", "address 2001:db8:8001::", "address 2001:db8:8002::", "all -4",

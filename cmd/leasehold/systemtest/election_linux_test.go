@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
-	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -20,7 +17,6 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
-	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -152,8 +148,7 @@ func TestUDPWhileTheLeaderIsKilled(t *testing.T) {
 // latest release. It prints; it asserts only that the answer comes.
 func TestLeaderLinkDown(t *testing.T) {
 	slowtest.SkipUnlessLong(t, "it measures")
-	release := releases()[len(releases())-1]
-	builds := []func() time.Duration{linkDownRounds(t, clitest.Binary(t)), linkDownRounds(t, formerBinary(t, release))}
+	builds := []func() time.Duration{linkDownRounds(t, clitest.Binary(t)), linkDownRounds(t, formerBinary(t, lastRelease))}
 	var took [2][]time.Duration
 	for range roundsOf(t, 3) {
 		for i, round := range builds {
@@ -162,7 +157,7 @@ func TestLeaderLinkDown(t *testing.T) {
 	}
 	median := func(d []time.Duration) time.Duration { return slices.Sorted(slices.Values(d))[len(d)/2] }
 	now, then := median(took[0]), median(took[1])
-	t.Logf("a complete answer after %v, the median of %v; with %s after %v, of %v; ratio %.2f", now, took[0], release, then, took[1], float64(now)/float64(then))
+	t.Logf("a complete answer after %v, the median of %v; with %s after %v, of %v; ratio %.2f", now, took[0], lastRelease, then, took[1], float64(now)/float64(then))
 }
 
 // linkDownRounds starts a cluster of a build, and returns a function that measures one round with it.
@@ -187,62 +182,4 @@ func linkDownRounds(t *testing.T, binary string) func() time.Duration {
 		leader.Host.LinkUp()
 		return took
 	}
-}
-
-// TestLeaderOfMixedClusterIsReplaced: beside a node of each release, a killed leader is replaced whichever version it has. The old nodes get
-// no connection that they do not know.
-func TestLeaderOfMixedClusterIsReplaced(t *testing.T) {
-	slowtest.SkipUnlessLong(t, "it builds every release")
-	c := startConfigured(t, localcluster.Config{Binary: formerBinary(t, firstRelease), Dir: t.TempDir(), Nodes: len(releases()) + 1, Set: []string{provenOnly}})
-	source, old := feedFew(t, c), c.Nodes[:len(releases())]
-	for i, n := range c.Nodes[1:] {
-		n.Replace(clitest.Binary(t))
-		if i+1 < len(old) {
-			n.Replace(formerBinary(t, releases()[i+1]))
-		}
-		restart(t, n, n == leaderOf(t, c))
-	}
-	for _, leader := range c.Nodes[:len(old)+1] {
-		ctx := clitest.Deadline(t, time.Minute)
-		clitest.Until(t, ctx, leader.Name+" leads", func() bool {
-			_, _ = adminOf(t, leader).TransferLeadership(ctx, &adminv1.TransferLeadershipRequest{To: leader.Name}) // fails during an election
-			return leaderOf(t, c) == leader
-		})
-		<-time.After(time.Second) // gives the followers time to probe the leader, if they would
-		errtest.Must(t, leader.Kill())
-		for _, n := range without(c.Nodes, leader) {
-			errtest.Must(t, awaitAnswer(ctx, n.LeasequeryTCP, requestor.Config{ClientID: cli.NewDUID()}, source))
-		}
-		errtest.Must(t, leader.Start())
-		errtest.Must(t, c.AwaitReady(ctx))
-	}
-	for _, n := range old {
-		requireNoUnknownConnection(t, n)
-	}
-}
-
-// requireNoUnknownConnection fails if a node has logged a Raft connection that began with something unknown. Then it makes such a connection,
-// to show that the node would have.
-func requireNoUnknownConnection(t *testing.T, n *localcluster.Node) {
-	t.Helper()
-	warning := regexp.MustCompile(`(?i).*(clos(e|ing a) raft connection|unknown rpc).*`)
-	logged := func() []string { // if either node stops or is killed while they connect, the preamble is cut short
-		return slices.DeleteFunc(warning.FindAllString(logOf(t, n), -1), func(line string) bool {
-			return strings.Contains(line, "EOF") || strings.Contains(line, "reset by peer") || strings.Contains(line, net.ErrClosed.Error())
-		})
-	}
-	if lines := logged(); len(lines) > 0 {
-		t.Fatalf("%s has logged:\n%s", n.Name, strings.Join(lines, "\n"))
-	}
-	ctx := clitest.Deadline(t, time.Minute)
-	r, err := adminOf(t, n).Members(ctx, &adminv1.MembersRequest{})
-	errtest.Must(t, err)
-	self := r.GetMembers()[slices.IndexFunc(r.GetMembers(), func(m *adminv1.Member) bool { return m.GetName() == n.Name })]
-	clitest.Until(t, ctx, n.Name+" logs an unknown connection", func() bool {
-		if conn, err := net.Dial("tcp", self.GetRaftAddress()); err == nil {
-			_, _ = conn.Write([]byte(strings.Repeat("unknown ", 32))) // if it fails, it is done again
-			conn.Close()
-		}
-		return len(logged()) > 0
-	})
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // packaged are machines on which administrators install, upgrade and remove the Debian package of Leasehold: /root/former.deb has the program
-// of the last release, /root/new.deb this one's, and /root/byhand what somebody had who set up that release by hand.
+// of the first release, /root/new.deb this one's, and /root/byhand what somebody had who set up that release by hand.
 type packaged struct {
 	t                                     *testing.T
 	fresh, byHand, later, another, router *netlab.Machine
@@ -73,7 +73,7 @@ func (p *packaged) require(m *netlab.Machine, script, pattern string) {
 	}
 }
 
-// TestPackage installs the last release on a bare machine, upgrades it, tries to go back too late, and returns to the new version. Then it removes
+// TestPackage installs the first release on a bare machine, upgrades it, tries to go back too late, and returns to the new version. Then it removes
 // and purges the package: a changed configuration and the leases stay as long as they should, and nothing is left of an unchanged example. Last,
 // the package replaces the files of a node that was set up by hand, and the node continues.
 func TestPackage(t *testing.T) {

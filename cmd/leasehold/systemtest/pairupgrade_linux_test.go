@@ -21,20 +21,20 @@ type upgradedPair struct {
 	came    int
 }
 
-// TestMaintenanceOfAnUpgradedPair upgrades the nodes and the agents of a Kea DHCPv6 pair from the last release that knew agents only by their
-// hosts. Then each server is down for three lease times. A subscribed relay, which counts lifetimes down, loses no prefix in use at any time,
+// TestMaintenanceOfAnUpgradedPair upgrades the nodes and the agents of a Kea DHCPv6 pair from the last release.
+// Then each server is down for three lease times. A subscribed relay, which counts lifetimes down, loses no prefix in use at any time,
 // and loses those of clients who leave while a server is down.
 func TestMaintenanceOfAnUpgradedPair(t *testing.T) {
 	slowtest.SkipUnlessLong(t, "it takes three minutes")
 	t.Parallel()
-	p := &upgradedPair{proofHistory: newProofHistory(newProofLabOf(t, formerBinary(t, "847b5894"))), stop: func() {}}
+	p := &upgradedPair{proofHistory: newProofHistory(newProofLabOf(t, formerBinary(t, lastRelease))), stop: func() {}}
 	p.s = p.site("kea6pair", 64, 20*time.Second)
 	p.heal()
 	p.startAsking()
 	p.router = p.routers[p.s]
 	p.addClients(12)
 	a, b := p.s.servers[0], p.s.servers[1]
-	p.awaitAgents(a.host.Name, b.host.Name)
+	p.awaitAgents(a.name, b.name)
 
 	for _, n := range p.Nodes {
 		p.note("node upgraded", n.Name)

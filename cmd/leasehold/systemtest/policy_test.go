@@ -37,12 +37,6 @@ func untilSaid(t *testing.T, c *localcluster.Cluster, wantStatus int, want strin
 	return said
 }
 
-// requireUpgradeNamed wants a change of the policy to name the one node that is still old.
-func requireUpgradeNamed(t *testing.T, c *localcluster.Cluster, old *localcluster.Node) {
-	t.Helper()
-	untilSaid(t, c, 1, ": upgrade "+old.Name+"\n", "relays", "add", "bng-7", "2001:db8::7")
-}
-
 // moveStanzas moves the stanzas of the nodes' files into the cluster, as docs/policy.md says.
 func moveStanzas(t *testing.T, c *localcluster.Cluster) {
 	t.Helper()

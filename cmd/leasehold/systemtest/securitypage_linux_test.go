@@ -102,7 +102,7 @@ func newSecurityPage(t *testing.T) *securityPage {
 	errtest.Must(t, os.CopyFS(filepath.Join(files, "etc/systemd/system"), os.DirFS("../../../deploy/systemd")))
 	errtest.Must(t, os.MkdirAll(filepath.Join(files, "usr/bin"), 0o755))
 	copyProgram(t, clitest.Binary(t), filepath.Join(files, "usr/bin/leasehold-new"))
-	copyProgram(t, formerBinary(t, firstRelease), filepath.Join(files, "usr/bin/leasehold"))
+	copyProgram(t, formerBinary(t, lastRelease), filepath.Join(files, "usr/bin/leasehold"))
 	lab := netlab.New(t)
 	p := &securityPage{t: t, text: text, desk: t.TempDir(), nodes: lab.Machines(files, "node1", "node2", "node3")}
 	yaml := strings.Replace(operationsPageYAML, "cluster: {", "cluster: { name: isp,", 1) // as the page calls it

@@ -2,7 +2,7 @@
 # print.sh VERSION [FIRST ROUNDS]: lets the code of VERSION, a commit or the folder of a checkout, replay the random logs of this checkout up to
 # its own level, and prints their digests. Each round has other seeds. The default is round 0, which TestRandomLogsHaveTheirDigests compares.
 #
-#   after a release:                      print.sh v1.2.3 > v1.2.3.txt, which is never written anew; remove unreleased.txt
+#   after a release:                      print.sh v1.2.3 > released.txt; remove unreleased.txt
 #   for a level that is not released yet: print.sh CHECKOUT | grep ^level15- > unreleased.txt, again whenever its rules change
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../../.." && pwd)
@@ -13,5 +13,4 @@ go test -C "$root" ./fsm -count 1 -run '^TestRandomLogsHaveTheirDigests$' -args 
 cd "$dir"
 rm -rf fsm/testdata/replay
 cp -r "$root/fsm/testdata/replay" fsm/testdata
-grep -q PairLevel fsm/*.go || rm fsm/testdata/replay/readers.go
 go run -trimpath ./fsm/testdata/replay/print < logs

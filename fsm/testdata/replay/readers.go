@@ -11,13 +11,12 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// Releases before format level 11 are built without this file.
-func init() {
-	newMachine = func(c fsm.Config, readers, local *digest) (*fsm.FSM, func(uint64)) {
-		c.Events = leaseevent.New(64 << 20)
-		r := &reader{f: fsm.New(c), events: c.Events, shared: readers, local: local}
-		return r.f, r.read
-	}
+// newMachine returns a state machine, and a function that adds what its readers see after an entry. With the index 0, that function only
+// skips what a restore has brought.
+func newMachine(c fsm.Config, readers, local *digest) (*fsm.FSM, func(index uint64)) {
+	c.Events = leaseevent.New(64 << 20)
+	r := &reader{f: fsm.New(c), events: c.Events, shared: readers, local: local}
+	return r.f, r.read
 }
 
 type reader struct {
@@ -32,7 +31,7 @@ func (r *reader) read(index uint64) {
 	v := r.f.View()
 	defer v.Release()
 	defer func() { r.event, r.change = r.events.All.Newest(), v.Change() }()
-	if index == 0 {
+	if index == 0 || r.f.Level() == 1 { // no node serves during the prologue
 		return
 	}
 	for events, _ := r.events.All.After(r.event); len(events) > 0; events, _ = r.events.All.After(events[len(events)-1].Position) {
@@ -47,7 +46,7 @@ func (r *reader) read(index uint64) {
 	for _, m := range marks {
 		r.shared.add(m.Change, m.Place)
 	}
-	r.shared.add(v.Change(), v.HistorySince(), v.Reselected(), v.Grace(), v.TakesProofs(), r.f.TakesPools())
+	r.shared.add(v.Change(), v.HistorySince(), v.Reselected(), v.Grace())
 	if index%40 == 0 || index%5 == 0 && v.Links().Len()+int(v.Len()) < 200 { // a large state takes long to read
 		r.shared.leases(v, binding.IPv6)
 		r.shared.leases(v, binding.IPv4)
@@ -84,7 +83,7 @@ func (d *digest) leases(v *store.View, family binding.Family) {
 func (d *digest) sources(v *store.View) {
 	overdue := v.Overdue(v.Clock(), v.Clock().Add(-time.Minute), func(string) binding.Time { return 0 })
 	for _, s := range v.Sources() {
-		d.add(s.Name, s.Number, s.Bindings, s.Resyncing, s.Sweeping, s.LastResync, s.Family, s.Vouched, s.LostUntil)
+		d.add(s.Name, s.Number, s.Bindings, s.Resyncing, s.Sweeping, s.LastResync, s.Family, s.LostUntil)
 		const firstEpoch = 0x1fffe
 		d.add(v.Agents(s.Name), overdue[s.Name], v.HasBegun(s.Name, firstEpoch), v.Stating(s.Name, firstEpoch, time.Minute))
 		c, ok := v.Completeness(s.Name)
@@ -113,11 +112,10 @@ func (d *digest) negativeAnswers(v *store.View) {
 	for n := range byte(12) {
 		a := netip.AddrFrom4([4]byte{10, n % 3, 0, n + 1})
 		vacancy, doubt := v.JudgeAddress(set, a, uint16(min(int(n/10), len(v.Sources()))), now)
-		d.add(vacancy, doubt.Is, doubt.Source, v.Vacancy(a, now), v.HasSeveralSources(a), v.MayLease("north", a))
+		d.add(vacancy, doubt.Is, doubt.Source, v.HasSeveralSources(a), v.MayLease("north", a))
 		doubt = v.JudgeClients(set, proof.Key{}, func(duid []byte, _ *binding.Entry) bool { return duid[len(duid)-1] == n }, now)
 		d.add(doubt.Is, doubt.Source)
 	}
-	d.add(v.Stated4(), len(v.AppendPools(nil, now)), len(v.AppendAllPools(nil)))
 }
 
 func (d *digest) disagreements(f *fsm.FSM) {

@@ -1,5 +1,5 @@
-// Package replay applies a log, and digests what happens. ../digests/print.sh copies it into other versions, so this file uses only what
-// the first release had. The recorded digests depend on which values are added, and on their order: neither can change.
+// Package replay applies a log, and digests what happens. ../digests/print.sh copies it into other versions, so it uses only what the
+// last release has. The recorded digests depend on which values are added, and on their order: neither can change.
 package replay
 
 import (
@@ -23,18 +23,12 @@ type Log struct {
 	Entries []*raft.Log
 }
 
-// Digests has the digests of one replay. Readers and Local are empty before format level 11.
+// Digests has the digests of one replay.
 type Digests struct {
 	Log     string // the entries themselves
 	State   string // results, state hashes and snapshots
 	Readers string // what readers see at every node
 	Local   string // what readers see, and a restore loses
-}
-
-// newMachine returns a state machine, and a function that adds what its readers see after an entry. With the index 0, that function only
-// skips what a restore has brought. readers.go replaces newMachine.
-var newMachine = func(c fsm.Config, readers, local *digest) (*fsm.FSM, func(index uint64)) {
-	return fsm.New(c), func(uint64) {}
 }
 
 // Run replays the log. Unless restoreEvery is 0, a new state machine takes over from a snapshot after that many entries, again and again.
@@ -47,7 +41,7 @@ func (l Log) Run(restoreEvery int) (Digests, error) {
 		apply(f, e, &state)
 		read(e.Index)
 		records := i%20 == 19 || i == len(l.Entries)-1
-		restores := restoreEvery > 0 && i%restoreEvery == 0
+		restores := restoreEvery > 0 && i%restoreEvery == 0 && f.Level() > 1 // the prologue has no snapshot
 		if !records && !restores {
 			continue
 		}
@@ -68,18 +62,8 @@ func (l Log) Run(restoreEvery int) (Digests, error) {
 }
 
 func apply(f *fsm.FSM, e *raft.Log, d *digest) {
-	defer func() {
-		switch p := recover().(type) {
-		case nil:
-		case *fsm.EntryError: // a node would stop, but the entry has changed nothing, so the replay can go on
-			d.add("stopped")
-		default:
-			panic(p)
-		}
-	}()
 	r := f.Apply(e).(fsm.Result)
-	void := reflect.ValueOf(r).FieldByName("Void") // the first release lacks it
-	d.add(r.Index, r.Clock, r.Duplicate, r.Expected, r.UnknownEpoch, r.Superseded, void.IsValid() && void.Bool(), r.More, r.Err != nil)
+	d.add(r.Index, r.Clock, r.Duplicate, r.Expected, r.UnknownEpoch, r.Superseded, r.More, r.Err != nil)
 	d.add(r.Counts.Changed, r.Counts.Unchanged, r.Counts.Ignored, r.Counts.Swept, r.Counts.Expired, r.Counts.Pruned)
 	v := f.View()
 	defer v.Release()

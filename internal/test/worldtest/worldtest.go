@@ -28,7 +28,7 @@ type World struct {
 	hold chan struct{} // if not nil, View waits until this channel is closed
 }
 
-// NewStore returns an empty store at the newest format level. store.New alone has the rules of level 1, which no cluster uses.
+// NewStore returns an empty store at the newest format level. store.New alone has the rules of the floor.
 func NewStore() *store.Store {
 	s := store.New()
 	s.SetLevel(fsm.MaxLevel)

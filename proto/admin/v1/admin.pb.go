@@ -9,11 +9,12 @@
 package adminv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -448,7 +449,7 @@ type NodeStatus struct {
 	Reasons        []string               `protobuf:"bytes,13,rep,name=reasons,proto3" json:"reasons,omitempty"`                                        // why the node is not ready
 	FormatLevel    uint32                 `protobuf:"varint,14,opt,name=format_level,json=formatLevel,proto3" json:"format_level,omitempty"`            // the active format level in the node's log
 	MaxFormatLevel uint32                 `protobuf:"varint,15,opt,name=max_format_level,json=maxFormatLevel,proto3" json:"max_format_level,omitempty"` // the highest format level that the node supports
-	// The node's wall clock minus cluster time. 0 if the node does not answer, is starting, or runs an older version without this field.
+	// The node's wall clock minus cluster time. 0 if the node does not answer, or is starting.
 	WallOffsetMs int64 `protobuf:"zigzag64,16,opt,name=wall_offset_ms,json=wallOffsetMs,proto3" json:"wall_offset_ms,omitempty"`
 	// TLS mode of the cluster ports: "off", "accept", "prefer" or "required". Empty if the node does not answer, or runs an older
 	// version without this field.
@@ -2015,7 +2016,7 @@ type SourcesResponse struct {
 	AgentsMissing string                 `protobuf:"bytes,2,opt,name=agents_missing,json=agentsMissing,proto3" json:"agents_missing,omitempty"` // why the response lacks the agents' status reports; empty if the reports are included
 	// Time since the leader was elected; 0 if unknown. After an election, agents need a few seconds to reconnect.
 	LeadingMs     uint64  `protobuf:"varint,3,opt,name=leading_ms,json=leadingMs,proto3" json:"leading_ms,omitempty"`
-	GraceMs       *uint64 `protobuf:"varint,4,opt,name=grace_ms,json=graceMs,proto3,oneof" json:"grace_ms,omitempty"` // how long an overdue lease is kept; absent below format level 10
+	GraceMs       *uint64 `protobuf:"varint,4,opt,name=grace_ms,json=graceMs,proto3,oneof" json:"grace_ms,omitempty"` // how long an overdue lease is kept
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2354,14 +2355,14 @@ type Agent struct {
 	ServerSkewMs   *int64                 `protobuf:"zigzag64,10,opt,name=server_skew_ms,json=serverSkewMs,proto3,oneof" json:"server_skew_ms,omitempty"` // the DHCP server's clock minus the leader's; absent: not measured
 	Trouble        string                 `protobuf:"bytes,11,opt,name=trouble,proto3" json:"trouble,omitempty"`                                          // why the agent cannot read leases from its DHCP server, as text; empty if there is no problem
 	Problems       []*Problem             `protobuf:"bytes,12,rep,name=problems,proto3" json:"problems,omitempty"`                                        // the content of the field trouble, with one element for each problem
-	// When the agent's certificate expires. Absent if the agent has no certificate, or runs an older version without this field.
+	// When the agent's certificate expires. Absent if the agent has no certificate.
 	Certificate *CertificateEnd `protobuf:"bytes,13,opt,name=certificate,proto3" json:"certificate,omitempty"`
 	// Time since the agent's first resync, if its source has sent nothing new since. Absent once it has.
 	UnchangedMs   *uint64           `protobuf:"varint,14,opt,name=unchanged_ms,json=unchangedMs,proto3,oneof" json:"unchanged_ms,omitempty"`
 	MaintenanceMs int64             `protobuf:"zigzag64,15,opt,name=maintenance_ms,json=maintenanceMs,proto3" json:"maintenance_ms,omitempty"`                                          // the cluster time since which its server is in maintenance; 0 if it is not
 	Host          string            `protobuf:"bytes,16,opt,name=host,proto3" json:"host,omitempty"`                                                                                    // the name of its host, if instance is the name of its server
 	Declined      map[string]uint64 `protobuf:"bytes,17,rep,name=declined,proto3" json:"declined,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // how many addresses in a link's pools are declined, by its first prefix; the 256 links with most
-	ReadsChanges  bool              `protobuf:"varint,18,opt,name=reads_changes,json=readsChanges,proto3" json:"reads_changes,omitempty"`                                               // whether it is set up to read Kea's lease file or the log of its database; false for an older agent
+	ReadsChanges  bool              `protobuf:"varint,18,opt,name=reads_changes,json=readsChanges,proto3" json:"reads_changes,omitempty"`                                               // whether it is set up to read Kea's lease file or the log of its database
 	PairState     string            `protobuf:"bytes,19,opt,name=pair_state,json=pairState,proto3" json:"pair_state,omitempty"`                                                         // its server's state in a pair, in Kea's words, such as "partner-down"; empty: no pair, or not known
 	Relationships []*Relationship   `protobuf:"bytes,20,rep,name=relationships,proto3" json:"relationships,omitempty"`                                                                  // none while its server does not answer, or if the agent or the leader is older
 	unknownFields protoimpl.UnknownFields
@@ -2805,11 +2806,9 @@ type ForgetRequest struct {
 	Missing   bool   `protobuf:"varint,2,opt,name=missing,proto3" json:"missing,omitempty"`
 	Instance  string `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"` // end only the bindings that were last sent by the agent with this name; empty: by any agent
 	Forwarded bool   `protobuf:"varint,4,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
-	// End no binding, and only stop waiting for the agent in instance, whose server is dead. Nodes of version 0.3.0 and older ignore this
-	// field, and end the bindings. So set it only if SourcesResponse has grace_ms.
+	// End no binding, and only stop waiting for the agent in instance, whose server is dead.
 	KeepLeases bool `protobuf:"varint,5,opt,name=keep_leases,json=keepLeases,proto3" json:"keep_leases,omitempty"`
-	// With keep_leases: for how long the server is away. If this is set, an unknown instance is NOT_FOUND. Below format level 11 both values act
-	// like keep_leases alone, and need an instance.
+	// With keep_leases: for how long the server is away. If this is set, an unknown instance is NOT_FOUND.
 	Absence       Absence `protobuf:"varint,6,opt,name=absence,proto3,enum=leasehold.admin.v1.Absence" json:"absence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2890,8 +2889,7 @@ func (x *ForgetRequest) GetAbsence() Absence {
 type ForgetResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Ended uint64                 `protobuf:"varint,1,opt,name=ended,proto3" json:"ended,omitempty"` // number of the source's bindings that the call ended
-	// Number of bindings that stay active, because another source or agent also has them and becomes their owner. Always 0 below
-	// format level 7.
+	// Number of bindings that stay active, because another source or agent also has them and becomes their owner.
 	Passed        uint64 `protobuf:"varint,2,opt,name=passed,proto3" json:"passed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -10,6 +10,7 @@ package adminv1
 
 import (
 	context "context"
+
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -670,7 +671,7 @@ const (
 // Grace has the call that sets the grace time. Admin.Sources returns the present value.
 type GraceClient interface {
 	// SetGrace sets how long the cluster keeps a lease that has run out while its source is not known to be complete. Errors:
-	// FAILED_PRECONDITION below format level 10; INVALID_ARGUMENT for more than 365 days.
+	// INVALID_ARGUMENT for more than 365 days.
 	SetGrace(ctx context.Context, in *SetGraceRequest, opts ...grpc.CallOption) (*SetGraceResponse, error)
 }
 
@@ -699,7 +700,7 @@ func (c *graceClient) SetGrace(ctx context.Context, in *SetGraceRequest, opts ..
 // Grace has the call that sets the grace time. Admin.Sources returns the present value.
 type GraceServer interface {
 	// SetGrace sets how long the cluster keeps a lease that has run out while its source is not known to be complete. Errors:
-	// FAILED_PRECONDITION below format level 10; INVALID_ARGUMENT for more than 365 days.
+	// INVALID_ARGUMENT for more than 365 days.
 	SetGrace(context.Context, *SetGraceRequest) (*SetGraceResponse, error)
 	mustEmbedUnimplementedGraceServer()
 }

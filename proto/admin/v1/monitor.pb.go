@@ -9,11 +9,12 @@
 package adminv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -640,12 +641,12 @@ type NodeFacts struct {
 	Archives      []*Archive        `protobuf:"bytes,21,rep,name=archives,proto3" json:"archives,omitempty"`                                                                               // the newest reports of archives that the node knows
 	Backup        *BackupFacts      `protobuf:"bytes,20,opt,name=backup,proto3" json:"backup,omitempty"`                                                                                   // status of the backups; absent if backups are not set up on the node's machine
 	Unresolved    map[string]string `protobuf:"bytes,22,rep,name=unresolved,proto3" json:"unresolved,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by member: why the node cannot resolve a host name in its addresses
-	Partial       *PartialAnswers   `protobuf:"bytes,23,opt,name=partial,proto3" json:"partial,omitempty"`                                                                                 // absent if the node runs an older version
-	SnapshotError string            `protobuf:"bytes,24,opt,name=snapshot_error,json=snapshotError,proto3" json:"snapshot_error,omitempty"`                                                // why the last attempt to take a snapshot failed; empty if it did not fail
-	Failing       map[string]string `protobuf:"bytes,25,rep,name=failing,proto3" json:"failing,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`       // the node's other work in the background whose last attempt failed, in words, with the error
-	NewTerms      *uint64           `protobuf:"varint,26,opt,name=new_terms,json=newTerms,proto3,oneof" json:"new_terms,omitempty"`                                                        // by how much Raft's term rose while leader_losses was counted; absent if the node runs an older version
-	SyncMs        uint64            `protobuf:"varint,27,opt,name=sync_ms,json=syncMs,proto3" json:"sync_ms,omitempty"`                                                                    // how long one fsync of the Raft log takes at present
-	StandstillMs  uint64            `protobuf:"varint,28,opt,name=standstill_ms,json=standstillMs,proto3" json:"standstill_ms,omitempty"`                                                  // for how long the cluster has committed next to nothing, although it had leaders
+	Partial       *PartialAnswers   `protobuf:"bytes,23,opt,name=partial,proto3" json:"partial,omitempty"`
+	SnapshotError string            `protobuf:"bytes,24,opt,name=snapshot_error,json=snapshotError,proto3" json:"snapshot_error,omitempty"`                                          // why the last attempt to take a snapshot failed; empty if it did not fail
+	Failing       map[string]string `protobuf:"bytes,25,rep,name=failing,proto3" json:"failing,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // the node's other work in the background whose last attempt failed, in words, with the error
+	NewTerms      *uint64           `protobuf:"varint,26,opt,name=new_terms,json=newTerms,proto3,oneof" json:"new_terms,omitempty"`                                                  // by how much Raft's term rose while leader_losses was counted
+	SyncMs        uint64            `protobuf:"varint,27,opt,name=sync_ms,json=syncMs,proto3" json:"sync_ms,omitempty"`                                                              // how long one fsync of the Raft log takes at present
+	StandstillMs  uint64            `protobuf:"varint,28,opt,name=standstill_ms,json=standstillMs,proto3" json:"standstill_ms,omitempty"`                                            // for how long the cluster has committed next to nothing, although it had leaders
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

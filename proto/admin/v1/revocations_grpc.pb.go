@@ -10,6 +10,7 @@ package adminv1
 
 import (
 	context "context"
+
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -32,7 +33,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Revocations manages the list of revoked certificates, which all nodes refuse. Changing the list requires format level 8. Only the
+// Revocations manages the list of revoked certificates, which all nodes refuse. Only the
 // leader changes the list; the other nodes forward such calls to the leader.
 type RevocationsClient interface {
 	// Revoke adds an entry to the revocation list. It returns when every reachable node has closed all connections that use a
@@ -112,7 +113,7 @@ func (c *revocationsClient) NodeCertificate(ctx context.Context, in *NodeCertifi
 // All implementations must embed UnimplementedRevocationsServer
 // for forward compatibility.
 //
-// Revocations manages the list of revoked certificates, which all nodes refuse. Changing the list requires format level 8. Only the
+// Revocations manages the list of revoked certificates, which all nodes refuse. Only the
 // leader changes the list; the other nodes forward such calls to the leader.
 type RevocationsServer interface {
 	// Revoke adds an entry to the revocation list. It returns when every reachable node has closed all connections that use a

@@ -9,11 +9,12 @@
 package ingestv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -311,7 +312,7 @@ type Hello struct {
 	// Whether the feeder answers each Look with a Looked. Otherwise the leader sends no Look, and estimates from the feeder's batches and
 	// reports whether it is up to date.
 	Looks bool `protobuf:"varint,6,opt,name=looks,proto3" json:"looks,omitempty"`
-	// The DHCP server's own name in its pair; at most 255 octets. From format level 11 on, the cluster calls the agent by this name,
+	// The DHCP server's own name in its pair; at most 255 octets. The cluster calls the agent by this name,
 	// and at the begin of a resync takes over what it knew under instance. Empty if the server has no partner that serves, or if the
 	// feeder makes no resyncs. Equal to instance if the operator has chosen that. If the name changes, the feeder begins a new epoch.
 	Server string `protobuf:"bytes,7,opt,name=server,proto3" json:"server,omitempty"`
@@ -852,11 +853,11 @@ type Change_RemoveLink struct {
 }
 
 type Change_Upsert4 struct {
-	Upsert4 *Lease4 `protobuf:"bytes,5,opt,name=upsert4,proto3,oneof"` // an IPv4 lease; allowed only if Welcome.takes_ipv4 is set
+	Upsert4 *Lease4 `protobuf:"bytes,5,opt,name=upsert4,proto3,oneof"` // an IPv4 lease
 }
 
 type Change_End4 struct {
-	End4 *End4 `protobuf:"bytes,6,opt,name=end4,proto3,oneof"` // the end of an IPv4 lease; allowed only if Welcome.takes_ipv4 is set
+	End4 *End4 `protobuf:"bytes,6,opt,name=end4,proto3,oneof"` // the end of an IPv4 lease
 }
 
 func (*Change_Upsert) isChange_Change() {}
@@ -1400,7 +1401,7 @@ type Link struct {
 	// Whether the fields prefixes and relays are complete. Complete means that they cover every lease on the link, either by the
 	// lease's address or by its relay's link-address.
 	Complete bool `protobuf:"varint,6,opt,name=complete,proto3" json:"complete,omitempty"`
-	// The other fields are only shown to operators. A cluster below format level 10 ignores them.
+	// The other fields are only shown to operators.
 	Title         string   `protobuf:"bytes,7,opt,name=title,proto3" json:"title,omitempty"`                                      // the link's name in the server's configuration, if label is not that name
 	SharedNetwork string   `protobuf:"bytes,8,opt,name=shared_network,json=sharedNetwork,proto3" json:"shared_network,omitempty"` // IPv4: the pools of the source's links with the same value count together
 	AddressPools  []string `protobuf:"bytes,9,rep,name=address_pools,json=addressPools,proto3" json:"address_pools,omitempty"`    // pools of IPv6 addresses, as prefixes or as ranges such as 2001:db8::10-2001:db8::ff
@@ -2056,9 +2057,8 @@ type Welcome struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	AppliedSequence  uint64                 `protobuf:"varint,1,opt,name=applied_sequence,json=appliedSequence,proto3" json:"applied_sequence,omitempty"`        // sequence number of the last batch that was applied in this epoch; 0 if there is none
 	MaxBytesInFlight uint32                 `protobuf:"varint,2,opt,name=max_bytes_in_flight,json=maxBytesInFlight,proto3" json:"max_bytes_in_flight,omitempty"` // the maximum number of bytes that the feeder may have sent without an acknowledgement
-	// Whether the feeder may send Report messages. The value comes from the leader, even if another node forwards the session.
-	TakesReports bool `protobuf:"varint,3,opt,name=takes_reports,json=takesReports,proto3" json:"takes_reports,omitempty"`
-	TakesIpv4    bool `protobuf:"varint,4,opt,name=takes_ipv4,json=takesIpv4,proto3" json:"takes_ipv4,omitempty"` // whether IPv4 leases and links may be sent; false until all nodes have been upgraded
+	TakesReports     bool                   `protobuf:"varint,3,opt,name=takes_reports,json=takesReports,proto3" json:"takes_reports,omitempty"`                 // always true
+	TakesIpv4        bool                   `protobuf:"varint,4,opt,name=takes_ipv4,json=takesIpv4,proto3" json:"takes_ipv4,omitempty"`                          // always true
 	// Whether the feeder may hold back renewals for up to a second, to send them together. It must then obey Look.stop_holding. False if a
 	// late renewal could undo a change of another feeder of the source.
 	MayHold bool `protobuf:"varint,5,opt,name=may_hold,json=mayHold,proto3" json:"may_hold,omitempty"`

@@ -10,6 +10,7 @@ package ingestv1
 
 import (
 	context "context"
+
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -31,7 +32,7 @@ const (
 // Ingest receives the leases of DHCPv6 and DHCPv4 servers.
 type IngestClient interface {
 	// Feed is one session of a source. The first request is a Hello, which the node answers with a Welcome. Every later request is
-	// a Batch, a Report if Welcome.takes_reports is set, or the Looked that answers a Look.
+	// a Batch, a Report, or the Looked that answers a Look.
 	//
 	// Batches are numbered from 1, separately for each source and epoch. The node acknowledges a batch when a majority of voters
 	// has stored the batch on disk and the state machine has applied it. Acknowledgements come in order, and are cumulative.
@@ -45,9 +46,9 @@ type IngestClient interface {
 	//   - UNAVAILABLE: no leader was reached in time, or the leader was lost. Reconnect to any node, and resume.
 	//   - FAILED_PRECONDITION: the cluster no longer knows the session's epoch. Choose a new epoch.
 	//
-	// In three cases, INVALID_ARGUMENT refers to the whole session instead of a single change. The error's ErrorInfo then has the
-	// reason OTHER_FAMILY (the source has leases or links of the other address family), NEEDS_UPGRADE (the cluster does not
-	// accept IPv4 yet) or HAS_AGENT (a command's resync with all would end the leases of the source's agents).
+	// In two cases, INVALID_ARGUMENT refers to the whole session instead of a single change. The error's ErrorInfo then has the
+	// reason OTHER_FAMILY (the source has leases or links of the other address family) or HAS_AGENT (a command's resync
+	// with all would end the leases of the source's agents).
 	Feed(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[FeedRequest, FeedResponse], error)
 }
 
@@ -79,7 +80,7 @@ type Ingest_FeedClient = grpc.BidiStreamingClient[FeedRequest, FeedResponse]
 // Ingest receives the leases of DHCPv6 and DHCPv4 servers.
 type IngestServer interface {
 	// Feed is one session of a source. The first request is a Hello, which the node answers with a Welcome. Every later request is
-	// a Batch, a Report if Welcome.takes_reports is set, or the Looked that answers a Look.
+	// a Batch, a Report, or the Looked that answers a Look.
 	//
 	// Batches are numbered from 1, separately for each source and epoch. The node acknowledges a batch when a majority of voters
 	// has stored the batch on disk and the state machine has applied it. Acknowledgements come in order, and are cumulative.
@@ -93,9 +94,9 @@ type IngestServer interface {
 	//   - UNAVAILABLE: no leader was reached in time, or the leader was lost. Reconnect to any node, and resume.
 	//   - FAILED_PRECONDITION: the cluster no longer knows the session's epoch. Choose a new epoch.
 	//
-	// In three cases, INVALID_ARGUMENT refers to the whole session instead of a single change. The error's ErrorInfo then has the
-	// reason OTHER_FAMILY (the source has leases or links of the other address family), NEEDS_UPGRADE (the cluster does not
-	// accept IPv4 yet) or HAS_AGENT (a command's resync with all would end the leases of the source's agents).
+	// In two cases, INVALID_ARGUMENT refers to the whole session instead of a single change. The error's ErrorInfo then has the
+	// reason OTHER_FAMILY (the source has leases or links of the other address family) or HAS_AGENT (a command's resync
+	// with all would end the leases of the source's agents).
 	Feed(grpc.BidiStreamingServer[FeedRequest, FeedResponse]) error
 	mustEmbedUnimplementedIngestServer()
 }

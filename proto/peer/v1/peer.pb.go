@@ -9,11 +9,12 @@
 package peerv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -198,7 +199,7 @@ type TermResponse struct {
 	WallMs int64                  `protobuf:"zigzag64,2,opt,name=wall_ms,json=wallMs,proto3" json:"wall_ms,omitempty"` // the node's wall clock, milliseconds since 1970
 	NodeId string                 `protobuf:"bytes,3,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	// The current cluster time, as the node calculates it with its monotonic clock. 0 if the node has not been up to date since it
-	// started, or runs an older version without this field.
+	// started.
 	ClockMs       int64 `protobuf:"zigzag64,4,opt,name=clock_ms,json=clockMs,proto3" json:"clock_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -330,16 +331,15 @@ type DescribeResponse struct {
 	MaxFormatLevel  uint32 `protobuf:"varint,19,opt,name=max_format_level,json=maxFormatLevel,proto3" json:"max_format_level,omitempty"`  // the highest format level that the node supports; 0 means 1
 	CheckpointIndex uint64 `protobuf:"varint,20,opt,name=checkpoint_index,json=checkpointIndex,proto3" json:"checkpoint_index,omitempty"` // log index of the node's newest checkpoint, at which nodes compare their hashes; 0: none yet
 	CheckpointHash  uint64 `protobuf:"fixed64,21,opt,name=checkpoint_hash,json=checkpointHash,proto3" json:"checkpoint_hash,omitempty"`   // rolling hash of the entries applied up to checkpoint_index
-	WallOffsetMs    int64  `protobuf:"zigzag64,22,opt,name=wall_offset_ms,json=wallOffsetMs,proto3" json:"wall_offset_ms,omitempty"`      // the node's wall clock minus cluster time; 0 if the node runs an older version without this field
-	// TLS mode of the cluster ports: "off", "accept", "prefer" or "required". Empty if the node runs an older version without TLS on
-	// these ports.
+	WallOffsetMs    int64  `protobuf:"zigzag64,22,opt,name=wall_offset_ms,json=wallOffsetMs,proto3" json:"wall_offset_ms,omitempty"`      // the node's wall clock minus cluster time
+	// TLS mode of the cluster ports: "off", "accept", "prefer" or "required".
 	TlsMode string `protobuf:"bytes,23,opt,name=tls_mode,json=tlsMode,proto3" json:"tls_mode,omitempty"`
 	// The earliest expiry time among the certificates and CAs that the node uses on the cluster ports, in seconds since 1970. 0 if
 	// the node has no certificates.
 	TlsNotAfter   int64    `protobuf:"zigzag64,24,opt,name=tls_not_after,json=tlsNotAfter,proto3" json:"tls_not_after,omitempty"`
-	Policy        string   `protobuf:"bytes,25,opt,name=policy,proto3" json:"policy,omitempty"`                            // hash of the node's policy for requestors; empty if the node runs an older version without this field
+	Policy        string   `protobuf:"bytes,25,opt,name=policy,proto3" json:"policy,omitempty"`                            // hash of the node's policy for requestors
 	Documents     []uint64 `protobuf:"varint,26,rep,packed,name=documents,proto3" json:"documents,omitempty"`              // two version numbers: of the policy that the node uses, then of its revocation list
-	Term          uint64   `protobuf:"varint,27,opt,name=term,proto3" json:"term,omitempty"`                               // the node's Raft term; 0 if the node runs an older version without this field
+	Term          uint64   `protobuf:"varint,27,opt,name=term,proto3" json:"term,omitempty"`                               // the node's Raft term
 	AwaitsVote    bool     `protobuf:"varint,28,opt,name=awaits_vote,json=awaitsVote,proto3" json:"awaits_vote,omitempty"` // whether the node wants a vote, and has none yet
 	Unreached     []string `protobuf:"bytes,29,rep,name=unreached,proto3" json:"unreached,omitempty"`                      // ids of the voters that are alive by gossip, and whose Raft port the node cannot reach
 	unknownFields protoimpl.UnknownFields

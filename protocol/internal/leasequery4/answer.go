@@ -30,7 +30,6 @@ type Answer struct {
 	server netip.Addr // until the first message has it
 	sight  sight
 	view   proof.View   // nil if the query is refused
-	judge  proof.Judge  // the view, if the answer needs a proof; else nil
 	alone  partial.View // the view, if the node is cut off; else nil
 	proof  *proof.Set
 	began  binding.Time // leases are in force if they were so then
@@ -69,21 +68,15 @@ func Begin(ctx context.Context, e *leasequery.Engine, r Request) (*Answer, error
 		a.status = notFresh()
 		return a, context.Cause(ctx)
 	}
-	a.view, a.judge, a.proof, a.began = view, judgeOf(view), evidence.set, evidence.at
+	a.view, a.proof, a.began = view, evidence.set, evidence.at
 	a.alone, a.now, a.sight = alone, partial.Now(e.State(), alone), sight{to: r.Requestor.Restricted, view: a.view}
 	if alone != nil {
 		a.began = a.now
 	} else if a.query.shown.has(dhcpv4.OptionBaseTime) { // a requestor asks for later changes with this time: it must not be after the view's
 		a.now = view.Clock()
 	}
-	switch all := a.query.kind == leasequery.QueryForAll; {
-	case a.judge == nil && a.query.vpn:
-		a.status = noVPN()
-	case a.alone != nil: // it knows of no address that it is free
-	case a.judge == nil && all:
-		a.pools = a.view.AppendPools(nil, a.began)
-	case all:
-		a.pools = a.judge.AppendAllPools(nil)
+	if a.query.kind == leasequery.QueryForAll && alone == nil { // a node that is cut off knows of no address that it is free
+		a.pools = a.view.AppendPools(nil)
 	}
 	a.walk.Begin(a.view, a.query.selection)
 	return a, nil
@@ -93,13 +86,13 @@ func Begin(ctx context.Context, e *leasequery.Engine, r Request) (*Answer, error
 // partial.BestView.
 func (a *Answer) provenView(ctx context.Context) (proof.View, partial.View, evidence, error) {
 	view, alone, err := partial.BestView(ctx, a.engine.State(), partial.StreamPatience)
-	if err != nil || alone != nil || judgeOf(view) == nil {
+	if err != nil || alone != nil {
 		return view, alone, evidence{at: a.engine.State().Now()}, err
 	}
 	view.Release()
 	asking, cancel := context.WithTimeout(ctx, 2*proofWait)
 	defer cancel()
-	e, _ := gather(asking, a.engine, []proof.Key{a.query.key()}, proofWait) // without a proof the answer ends with QueryTerminated
+	e, _ := gather(asking, a.engine, []proof.Key{a.query.ownKey()}, proofWait) // without a proof the answer ends with QueryTerminated
 	view, alone, err = partial.BestView(ctx, a.engine.State(), partial.StreamPatience)
 	return view, alone, e, err
 }
@@ -113,16 +106,12 @@ func (a *Answer) lastDoubt() Refusal {
 		return a.doubt
 	case a.claimed && a.leases == 0:
 		return inDoubt(doubtSource)
-	case a.judge != nil:
-		// Behind a large relay, some release has always yet to reach the other server. That forbids only the answer "no lease".
-		lacks := func(duid []byte, e *binding.Entry) bool {
-			return (e.State == binding.Active || a.leases == 0) && a.query.matches(duid, e)
-		}
-		return refusalOf(a.judge.JudgeClients(a.proof, a.query.key(), lacks, a.began))
-	case !a.view.Stated4():
-		return inDoubt(doubtUnstated)
 	}
-	return Refusal{}
+	// Behind a large relay, some release has always yet to reach the other server. That forbids only the answer "no lease".
+	lacks := func(duid []byte, e *binding.Entry) bool {
+		return (e.State == binding.Active || a.leases == 0) && a.query.matches(duid, e)
+	}
+	return refusalOf(a.view.JudgeClients(a.proof, a.query.key(), lacks, a.began))
 }
 
 // ReadClock makes the next messages count from the present time, unless they have a base-time.
@@ -266,7 +255,7 @@ func (a *Answer) appendLease(dst []byte, e *binding.Entry) []byte {
 	var lease active
 	lease.read(c.DUID, e, a.now)
 	lease.left = max(lease.left, 1) // see overdue
-	if a.query.ambiguous(a.judge, &lease.lease) {
+	if a.query.ambiguous(a.view, &lease.lease) {
 		a.doubt = inDoubt(doubtVPN)
 		return dst
 	}
@@ -343,6 +332,6 @@ func (a *Answer) Close() {
 		a.view.Release()
 	}
 	a.ended, a.sight = true, sight{}
-	a.view, a.alone, a.judge = nil, nil, nil
+	a.view, a.alone = nil, nil
 	a.walk, a.lookup = leaseview.Walk{}, leaseview.Walk{}
 }

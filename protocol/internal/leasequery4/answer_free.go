@@ -79,15 +79,12 @@ func stateAfter(e *binding.Entry) dhcpv4.State {
 
 // appendUnassigned appends DHCPLEASEUNASSIGNED, unless the address is in doubt, or the newest state has a lease of it.
 func (a *Answer) appendUnassigned(dst []byte, address netip.Addr, f freed) []byte {
-	if a.judge != nil {
-		if vacancy, _ := a.judge.JudgeAddress(a.proof, address, f.holder, a.began); vacancy != binding.Free { // lastDoubt finds the doubt, too
-			return dst
-		}
+	if vacancy, _ := a.view.JudgeAddress(a.proof, address, f.holder, a.began); vacancy != binding.Free { // lastDoubt finds the doubt, too
+		return dst
 	}
 	if a.late || a.newest != nil {
 		now := a.engine.State().Now()
-		if !a.takeNewest() || findHolder(&a.lookup, a.newest, address, now) != nil || !a.sight.seesFree(address) ||
-			a.judge == nil && a.newest.Vacancy(address, now) != binding.Free {
+		if !a.takeNewest() || findHolder(&a.lookup, a.newest, address, now) != nil || !a.sight.seesFree(address) {
 			return dst
 		}
 	}

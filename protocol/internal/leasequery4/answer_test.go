@@ -3,6 +3,7 @@ package leasequery4_test
 import (
 	"net/netip"
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/internal/dhcpv4"
 	"github.com/leasehold/leasehold/internal/test/errtest"
@@ -26,6 +27,7 @@ func begin(t testing.TB, w *world, query message) *leasequery4.Answer {
 func TestMessagesAllocateNothing(t *testing.T) {
 	w := huge(t).put("kea", crowd(1000)...)
 	batch, out := leasequery4.NewBatch(leasequery.New(leasequery.Config{}, w)), make([]byte, 0, 64<<10)
+	errtest.Must(t, batch.Prove(t.Context(), nil, time.Second))
 	errtest.Must(t, batch.Open(t.Context()))
 	defer batch.Close()
 	for _, q := range []message{byAddress("198.51.100.9"), byAddress("198.51.100.8"), byAddress("192.0.2.1"), byMAC(1), {htype: 6, chaddr: mac(9)}, byClientID("anna"), byRemoteID("crowd")} {

@@ -19,11 +19,11 @@ import (
 // again and again: Open, any number of Answer, Close. Only one goroutine at a time may use it.
 type Batch struct {
 	engine   *leasequery.Engine
-	view     proof.View  // nil when there is none
-	judge    proof.Judge // the view, if negative answers need a proof; else nil
+	view     proof.View // nil when there is none
 	alone    bool
 	now      binding.Time
 	evidence evidence
+	matches  func(duid []byte, e *binding.Entry) bool // query.matches, bound once so that no answer allocates
 	query    query
 	sight    sight
 	walk     leaseview.Walk
@@ -47,12 +47,16 @@ type Result struct {
 }
 
 // NewBatch makes a closed Batch.
-func NewBatch(e *leasequery.Engine) *Batch { return &Batch{engine: e} }
+func NewBatch(e *leasequery.Engine) *Batch {
+	b := &Batch{engine: e}
+	b.matches = b.query.matches
+	return b
+}
 
 // Key returns what the agents must look for to answer a query whose Result was Unproven.
 func (b *Batch) Key(m *dhcpv4.Message) proof.Key {
 	b.query.parseUDP(m)
-	return b.query.key()
+	return b.query.ownKey()
 }
 
 // Prove asks the agents for a look, on behalf of queries whose Result was Unproven. Call it before Open. It waits for a slow agent no longer
@@ -67,7 +71,7 @@ func (b *Batch) Prove(ctx context.Context, keys []proof.Key, wait time.Duration)
 func (b *Batch) Open(ctx context.Context) error {
 	view, alone, err := partial.BestView(ctx, b.engine.State(), partial.DatagramPatience)
 	if err == nil {
-		b.view, b.alone, b.judge, b.now = view, alone != nil, judgeOf(view), partial.Now(b.engine.State(), alone)
+		b.view, b.alone, b.now = view, alone != nil, partial.Now(b.engine.State(), alone)
 		if b.evidence.set != nil && !b.Alone() {
 			b.now = b.evidence.at
 		}
@@ -83,7 +87,7 @@ func (b *Batch) Close() {
 	if b.view != nil {
 		b.view.Release()
 	}
-	b.view, b.alone, b.judge = nil, false, nil
+	b.view, b.alone = nil, false
 	b.sight, b.evidence = sight{}, evidence{}
 	b.walk.Forget()
 }
@@ -97,9 +101,6 @@ func (b *Batch) Answer(dst []byte, r Request) ([]byte, Result) {
 	}
 	if refused.Reason == "" && b.view == nil {
 		refused = notFresh()
-	}
-	if refused.Reason == "" && q.vpn && b.judge == nil {
-		refused = noVPN()
 	}
 	out := Result{Type: q.kind, Refusal: refused}
 	if refused.Reason != "" {
@@ -125,12 +126,10 @@ func (b *Batch) decide() (dhcpv4.MessageType, Refusal) {
 	q := &b.query
 	hidden, claimed, holder := b.search()
 	switch {
-	case len(b.addresses) > 0 && q.ambiguous(b.judge, &b.newest.lease):
+	case len(b.addresses) > 0 && q.ambiguous(b.view, &b.newest.lease):
 		return 0, inDoubt(doubtVPN)
 	case len(b.addresses) > 0:
 		return dhcpv4.MessageLeaseActive, Refusal{}
-	case b.judge == nil && !b.Alone():
-		return b.decideVouched(hidden)
 	case claimed:
 		return 0, inDoubt(doubtSource)
 	case q.widen():
@@ -140,49 +139,19 @@ func (b *Batch) decide() (dhcpv4.MessageType, Refusal) {
 	case b.evidence.set == nil:
 		return 0, Refusal{}
 	case q.kind != dhcpv6.QueryByAddress:
-		if doubt := b.judge.JudgeClients(b.evidence.set, q.key(), q.matches, b.now); doubt.Is {
+		if doubt := b.view.JudgeClients(b.evidence.set, q.key(), b.matches, b.now); doubt.Is {
 			return 0, refusalOf(doubt)
 		}
 		return dhcpv4.MessageLeaseUnknown, Refusal{}
 	}
 	a := q.selection.Key.Prefix.Addr()
-	switch vacancy, doubt := b.judge.JudgeAddress(b.evidence.set, a, holder, b.now); {
+	switch vacancy, doubt := b.view.JudgeAddress(b.evidence.set, a, holder, b.now); {
 	case doubt.Is:
 		return 0, refusalOf(doubt)
 	case vacancy == binding.Free && !hidden && b.sight.seesFree(a):
 		return dhcpv4.MessageLeaseUnassigned, Refusal{}
 	}
 	return dhcpv4.MessageLeaseUnknown, Refusal{}
-}
-
-// decideVouched is decide for a query that has found no lease, where no proof can be had.
-func (b *Batch) decideVouched(hidden bool) (dhcpv4.MessageType, Refusal) {
-	q := &b.query
-	if q.kind == dhcpv6.QueryByAddress {
-		a := q.selection.Key.Prefix.Addr()
-		switch vacancy := b.view.Vacancy(a, b.now); {
-		case hidden:
-		case vacancy == binding.InDoubt && !b.view.Stated4():
-			return 0, inDoubt(doubtUnstated)
-		case vacancy == binding.InDoubt:
-			return 0, inDoubt(doubtSource)
-		case vacancy == binding.Free && b.sight.seesFree(a):
-			return dhcpv4.MessageLeaseUnassigned, Refusal{}
-		}
-		return dhcpv4.MessageLeaseUnknown, Refusal{}
-	}
-	doubt := b.mayBeRenewed()
-	switch {
-	case q.widen():
-		if t, refused := b.decide(); t != dhcpv4.MessageLeaseUnknown || !doubt {
-			return t, refused
-		}
-	case !b.view.Stated4():
-		return 0, inDoubt(doubtUnstated)
-	case !doubt:
-		return dhcpv4.MessageLeaseUnknown, Refusal{}
-	}
-	return 0, inDoubt(doubtSource)
 }
 
 // search finds the leases in force that match the query and that the requestor may see. hidden says that there are others. holder is the
@@ -228,22 +197,6 @@ func (b *Batch) add(duid []byte, e *binding.Entry) {
 		copied.Options = b.octets[len(duid):]
 		b.newest.read(b.octets[:len(duid)], &copied, b.now)
 	}
-}
-
-// mayBeRenewed reports whether the query matches a lease that has run out while its source is in doubt. It may only seem to have.
-func (b *Batch) mayBeRenewed() bool {
-	selection, c := b.query.selection, &b.walk.Client
-	selection.Ended = true
-	for b.walk.Begin(b.view, selection); b.walk.Next(); {
-		for i := range c.Entries {
-			e := &c.Entries[i]
-			if (e.State == binding.Active || e.State == binding.Expired) && b.query.matches(c.DUID, e) && b.sight.sees(c.Link, e) &&
-				b.view.Vacancy(e.Prefix.Addr(), b.now) == binding.InDoubt {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // appendActive appends the DHCPLEASEACTIVE. Option 92 lists all addresses, if there are several (RFC 4388 6.4.2), or the newest that fit.

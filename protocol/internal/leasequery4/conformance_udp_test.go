@@ -90,18 +90,17 @@ func TestRFC4388SilenceInDoubt(t *testing.T) {
 	}
 	w.state("kea", false, subnet("198.51.100.0/24", "198.51.100.8/30"), anna)
 	n.silent(n.relay, byAddress("198.51.100.8").octets(), "in-doubt")
-	n.says(byAddress("192.0.2.1"), "unknown 192.0.2.1")
-	n.says(byMAC(9), "unknown")
+	n.silent(n.relay, byMAC(9).octets(), "in-doubt")
 	w.pass(time.Hour) // Anna may have renewed
 	for _, q := range []message{byAddress("198.51.100.9"), byMAC(1), {htype: 6, chaddr: mac(1)}, byClientID("anna"), byRemoteID("line-1")} {
 		n.silent(n.relay, q.octets(), "in-doubt")
 	}
-	w.Vouch(w.next(), w.Now(), []uint16{1})
+	w.state("kea", true, subnet("198.51.100.0/24", "198.51.100.8/30"))
 	n.says(byAddress("198.51.100.9"), "unassigned 198.51.100.9")
 	n.says(byMAC(1), "unknown")
 	w.cutOff.Store(true)
 	n.silent(n.relay, byAddress("198.51.100.9").octets(), "not-up-to-date")
-	n.remembers(querylog.Unanswered, "is not up to date")
+	n.remembers(querylog.Unanswered, `source "kea" is in doubt`)
 }
 
 // remembers waits until the log of queries has an outcome.
@@ -154,7 +153,6 @@ func TestRFC4388OtherMessagesAreDropped(t *testing.T) {
 		"message-type":    {message{kind: 1, chaddr: mac(1)}.octets(), message{kind: 14}.octets(), message{op: 2, ciaddr: "198.51.100.9"}.octets(), message{op: 2, kind: 13}.octets()},
 		"option-framing":  {{}, good[:239], good[:242], make([]byte, 300), message{options: []byte{61, 9}}.octets()},
 		"malformed-query": {byMAC(1).with(opt(82, []byte{2, 9})).octets()},
-		"not-allowed":     {byMAC(1).with(opt(221, []byte("\x00red"))).octets(), byMAC(1).with(opt(82, opt(151, []byte("\x00red")))).octets()},
 		"draft-version":   {message{kind: 13, ciaddr: "198.51.100.9"}.octets()},
 	} {
 		for _, b := range all {

@@ -14,8 +14,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// An answer that says "there is nothing more" needs a proof: the agents must have looked at their servers after the query came. A cluster
-// below format level 10 relies on binding.View4 instead.
+// An answer that says "there is nothing more" needs a proof: the agents must have looked at their servers after the query came.
 
 // evidence is what the agents have answered for some queries.
 type evidence struct {
@@ -33,25 +32,24 @@ func gather(ctx context.Context, engine *leasequery.Engine, keys []proof.Key, wa
 	return e, err
 }
 
-// judgeOf returns the view as a judge of proofs, or nil if its negative answers need none.
-func judgeOf(view proof.View) proof.Judge {
-	if view.TakesProofs() {
-		return view
-	}
-	return nil
-}
-
-// key returns what the agents must look for. The value is a copy.
+// key returns what the agents must look for. The value is valid as long as the query.
 func (q *query) key() proof.Key {
 	switch q.kind {
 	case dhcpv6.QueryByAddress:
 		return proof.Key{Kind: proof.Address, Value: q.selection.Key.Prefix.Addr().AsSlice()}
 	case leasequery.QueryByMAC:
-		return proof.Key{Kind: proof.HardwareAddress, Value: bytes.Clone(binding.ReadLease4(netip.Addr{}, q.selection.Value, nil).HardwareAddress)}
+		return proof.Key{Kind: proof.HardwareAddress, Value: binding.ReadLease4(netip.Addr{}, q.selection.Value, nil).HardwareAddress}
 	case dhcpv6.QueryByClientID:
-		return proof.Key{Kind: proof.ClientID, Value: bytes.Clone(q.clientID)}
+		return proof.Key{Kind: proof.ClientID, Value: q.clientID}
 	}
 	return proof.Key{}
+}
+
+// ownKey is key with a copy of the value, for a look that may outlive the query.
+func (q *query) ownKey() proof.Key {
+	key := q.key()
+	key.Value = bytes.Clone(key.Value)
+	return key
 }
 
 // refusalOf returns the refusal for a doubt; the zero value if there is none.
@@ -69,5 +67,5 @@ func refusalOf(d proof.Doubt) Refusal {
 // another host there. The cluster has one address space. That is enough as long as only one source has the address in a pool.
 func (q *query) ambiguous(judge proof.Judge, l *binding.Lease4) bool {
 	vss := binding.SubOption(l.RelayAgentInfo, uint8(dhcpv4.SubOptionVSS))
-	return judge != nil && (q.vpn || len(vss) > 0 && !isGlobal(vss)) && judge.HasSeveralSources(l.Address)
+	return (q.vpn || len(vss) > 0 && !isGlobal(vss)) && judge.HasSeveralSources(l.Address)
 }

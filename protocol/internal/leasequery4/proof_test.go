@@ -22,9 +22,12 @@ type agent struct {
 	slow    chan struct{} // a look waits until it is closed
 }
 
-// AwaitProof makes a world a proof.Prover. It is used from format level 10 on.
+// AwaitProof lets the agent look, if there is one.
 func (w *world) AwaitProof(ctx context.Context, _ []proof.Key, _ time.Duration) (*proof.Set, error) {
 	a := w.agent
+	if a == nil {
+		return new(proof.Set), nil
+	}
 	if a.away.Load() {
 		return nil, errors.New("no agent")
 	}
@@ -41,13 +44,12 @@ func (w *world) AwaitProof(ctx context.Context, _ []proof.Key, _ time.Duration) 
 
 func newAgent(t *testing.T) *agent {
 	w := newWorld(t)
-	w.SetLevel(10)
 	w.agent = &agent{w: w, granted: make(chan binding.Change, 1), slow: make(chan struct{})}
 	close(w.agent.slow)
 	epoch := ingestv1.AgentEpoch(0)
 	w.BeginStatement(w.next(), w.Now(), "kea", store.Statement{Epoch: epoch, IPv4: true})
 	w.put("kea", subnet("198.51.100.0/24", "198.51.100.8/30"), anna)
-	w.EndStatement(w.next(), w.Now(), "kea", epoch, 0)
+	w.EndStatement(w.next(), w.Now(), "kea", epoch, store.StatementEnd{})
 	return w.agent
 }
 
@@ -101,7 +103,6 @@ func TestRFC6926SuccessNeedsALook(t *testing.T) {
 
 func TestAReleaseThatOneServerMissedSpoilsNoBulkAnswer(t *testing.T) {
 	w, lease := newAgent(t).w, newcomer("10", 2, nil)
-	w.SetLevel(11)
 	release := binding.Change{Event: binding.End, Reason: binding.Released, Binding: lease.Binding}
 	for i, changes := range [][]binding.Change{{lease}, {lease, release}} {
 		epoch := ingestv1.AgentEpoch(uint64(i+1) << 16)
@@ -115,14 +116,10 @@ func TestAReleaseThatOneServerMissedSpoilsNoBulkAnswer(t *testing.T) {
 
 func TestNoLeaseEndsWhileAnotherServerHasALongerVersion(t *testing.T) {
 	w, long := newAgent(t).w, grant("198.51.100.10", 100, binding.Lease4{HardwareAddress: mac(2)})
-	w.SetLevel(11)
 	short := long
-	short.Binding.Valid, short.Binding.LastTransaction = 60, start
-	for i, lease := range []binding.Change{long, short} {
-		epoch := ingestv1.AgentEpoch(uint64(i+1) << 16)
-		w.BeginStatement(w.next(), w.Now(), "kea", store.Statement{Epoch: epoch, Agent: "ab"[i : i+1], IPv4: true})
-		w.Apply(store.Batch{Index: w.next(), Clock: w.Now(), Source: "kea", Epoch: epoch, Changes: []binding.Change{lease}})
-	}
+	long.Binding.Stamp = 100
+	short.Binding.Valid, short.Binding.LastTransaction, short.Binding.Stamp = 60, start, 200
+	w.put("kea", long).state("other", true, short)
 	w.pass(61 * time.Second) // and no tick has come since
 	n := serve(w, anybody)
 	n.silent(n.relay, byAddress("198.51.100.10").octets(), "in-doubt")

@@ -51,9 +51,6 @@ const (
 	doubtVPN      = "several sources have this address in a pool, and the cluster cannot tell their VPNs apart"
 )
 
-// noVPN refuses a query that names a VPN, where the leases of VPNs are not stored.
-func noVPN() Refusal { return notAllowed("this server has only the global address space, and no VPN") }
-
 // codes is a set of option codes.
 type codes [4]uint64
 

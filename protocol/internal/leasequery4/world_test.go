@@ -39,12 +39,11 @@ type world struct {
 	now    atomic.Int64
 	cutOff atomic.Bool
 	alone  atomic.Bool
-	agent  *agent // nil below format level 10
+	agent  *agent // nil: no agent looks
 }
 
 func newWorld(t testing.TB) *world {
 	w := &world{Store: store.New(), t: t, feed: watch.New(16)}
-	w.SetLevel(9)
 	w.CollectMarks(w.feed.Size())
 	w.now.Store(int64(start))
 	return w
@@ -78,12 +77,12 @@ func (w *world) put(source string, changes ...binding.Change) *world {
 	return w
 }
 
-// state makes a full statement. That of a command leaves no doubt; that of an agent does, because no leader vouches for it here.
+// state makes a full statement. That of a command leaves no doubt; that of an agent does, because it does not look.
 func (w *world) state(source string, command bool, changes ...binding.Change) *world {
 	w.t.Helper()
-	w.BeginStatement(w.next(), w.Now(), source, store.Statement{Epoch: 1, Once: command, IPv4: true})
+	w.BeginStatement(w.next(), w.Now(), source, store.Statement{Epoch: 1, Once: command, All: command, IPv4: true})
 	w.put(source, changes...)
-	w.EndStatement(w.next(), w.Now(), source, 1, 0)
+	w.EndStatement(w.next(), w.Now(), source, 1, store.StatementEnd{})
 	return w
 }
 

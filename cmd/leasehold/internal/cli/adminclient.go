@@ -47,6 +47,12 @@ func (a *AdminCall) Flags(c *cobra.Command) {
 	c.Flags().DurationVar(&a.Timeout, "timeout", 10*time.Second, "give up after this long")
 }
 
+// ChangeFlags is Flags for a command that changes the policy or the revocations.
+func (a *AdminCall) ChangeFlags(c *cobra.Command) {
+	a.Flags(c)
+	a.Timeout, c.Flags().Lookup("timeout").DefValue = config.ChangeTimeout, config.ChangeTimeout.String()
+}
+
 // Parts of gRPC's messages about a connection. gRPC turns such errors into a status with only a text, so there is no type to check.
 const (
 	grpcNotConnected    = "connection error: "
@@ -101,8 +107,6 @@ func explainNoLeader(err error) string {
 	switch err = rpc.FromStatus(err); {
 	case notfresh.Of(err) == notfresh.Behind:
 		return "it does not have the newest state of the cluster yet"
-	case notfresh.Of(err) == notfresh.Outage:
-		return "leases ran out while there was no leader: no node answers until the agents have reported which were renewed; `leasehold status` names the sources"
 	case notfresh.Of(err) == notfresh.Restored:
 		return "the cluster was restored or recovered: no node answers until the agents have reported everything; `leasehold status` names the sources"
 	case errors.Is(err, cluster.ErrNotFresh), errors.Is(err, cluster.ErrNoLeader):

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/rpc"
+	"github.com/leasehold/leasehold/internal/notfresh"
 )
 
 // TestInterruptedCallAsksNoOtherNode: without the mark, another node is asked when one goes away. Nobody listens there.
@@ -49,7 +50,7 @@ func TestNodeWithoutLeaderIsExplained(t *testing.T) {
 	}{
 		{fmt.Errorf("read: %w: wait for read index: %w", cluster.ErrNotFresh, context.DeadlineExceeded), none},
 		{fmt.Errorf("find the leader: %w", cluster.ErrNoLeader), none},
-		{fmt.Errorf("read: %w: wait for index 7: %w", cluster.ErrNotFresh, context.DeadlineExceeded), behind},
+		{notfresh.With(notfresh.Behind, cluster.ErrNotFresh), behind},
 		{cluster.ErrBusy, cluster.ErrBusy.Error()},
 	} {
 		call := AdminCall{Cluster: []string{"[::1]:1", "[::1]:2"}}

@@ -14,7 +14,7 @@ import (
 
 func TestAdviceFollowsTheCause(t *testing.T) {
 	for cause, want := range map[notfresh.Cause]string{
-		notfresh.Behind: "newest state", notfresh.Outage: "ran out", notfresh.Restored: "restored", notfresh.NoLeader: "knows no leader",
+		notfresh.Behind: "newest state", notfresh.Restored: "restored", notfresh.NoLeader: "knows no leader",
 		"OF_A_NEWER_RELEASE": "knows no leader",
 	} {
 		if got := explainNoLeader(CallError{Err: rpc.ToStatus(notfresh.With(cause, cluster.ErrNotFresh))}); !strings.Contains(got, want) {

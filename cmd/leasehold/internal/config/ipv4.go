@@ -47,13 +47,6 @@ func (r *Requestor) SeesNoIPv4() bool {
 		!(&leasequery.Restriction{Links: r.Restricted.Links, RelayIDs: r.Restricted.RelayIDBytes()}).MatchesIPv4()
 }
 
-// HasIPv4Keys reports whether the policy uses a key or a value that needs DHCPv4 support. Older Leasehold versions do not know these settings.
-func (p *Policy) HasIPv4Keys() bool {
-	return len(p.SensitiveIPv4) > 0 || slices.ContainsFunc(p.Requestors, func(r Requestor) bool {
-		return len(r.SensitiveIPv4) > 0 || slices.Contains(r.QueryTypes, "mac") || slices.Contains(r.QueryTypes, "all")
-	})
-}
-
 func (c *checker) checkOptionsIPv4(key string, codes []uint16) {
 	for i, code := range codes {
 		if code < 1 || code > 254 {

@@ -174,7 +174,7 @@ func sourceRules() []Rule {
 	}, {
 		ID: "source-proves-less", About: Source, Severity: Note, Find: sourceProvesLess,
 		Means:  "The way in which a DHCP server is fed cannot prove at every moment that the cluster has all its leases.",
-		Effect: "With an old agent, a new lease may be called free for a moment. Otherwise some queries that find no lease get no answer.",
+		Effect: "With a feeder that answers no Look, a new lease may be called free for a moment. Otherwise some queries that find no lease get no answer.",
 		Cure:   "For a Kea with an SQL database, see docs/kea-database.md. Otherwise see What an agent can prove in docs/internals/proofs.md.",
 	}, {
 		ID: SourceSilent, About: Source, Severity: Warning, Find: sourceSilent, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable},

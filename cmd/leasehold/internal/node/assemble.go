@@ -131,7 +131,7 @@ func Assemble(cfg config.Config, env Environment, log *slog.Logger) (_ *Process,
 	if err := n.setUpSecurity(registry); err != nil {
 		return nil, err
 	}
-	n.pool = rpc.NewPoolWith(n.security.credentials, append(n.security.guard.DialOptions(), rpc.WithNames(&n.names))...)
+	n.pool = rpc.NewPool(n.security.credentials, append(n.security.guard.DialOptions(), rpc.WithNames(&n.names))...)
 	n.peers = rpc.NewPeers(n.pool)
 	n.currentCfg.Store(&cfg)
 	if n.listeners, err = env.Listen(); err != nil {
@@ -207,6 +207,8 @@ func (n *Process) halt(err error) {
 	hint := "if the other nodes continue, set cluster.bootstrap_expect: 0 and empty data_dir so that this node joins again"
 	if errors.Is(err, fsm.ErrVersion) {
 		hint = "start the newer version that the other nodes run, and keep data_dir"
+	} else if errors.Is(err, fsm.ErrOld) {
+		hint = "first let an upgraded node lead, with leasehold transfer-leadership; then empty data_dir so that this node joins again"
 	}
 	n.log.Error("cannot apply an entry of the log; stopping ("+hint+")", "error", err)
 	daemon.FlushLog(n.plainLog)
@@ -215,7 +217,7 @@ func (n *Process) halt(err error) {
 
 // assembleServices builds the servers of the node's process.
 func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Registry, requestors *leasequery.Policy) {
-	n.rpc = rpc.NewServerWith(n.log.With("part", "grpc"), rpc.NewMetrics(registry), n.security.credentials, diskGuard{n.security.guard, n.node})
+	n.rpc = rpc.NewServer(n.log.With("part", "grpc"), rpc.NewMetrics(registry), n.security.credentials, diskGuard{n.security.guard, n.node})
 	n.ingest = ingest.New(n.node, machine, n.pool, n.log.With("part", "ingest"), ingest.NewMetrics(registry))
 	ingestv1.RegisterIngestServer(n.rpc, n.ingest)
 	ingestv1.RegisterProofsServer(n.rpc, n.ingest)
@@ -245,7 +247,7 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	adminv1.RegisterSearchServer(n.rpc, search.NewService(n.node, n.administration, n.nodePolicy.store, n.relays.LeasesBehind))
 	n.node.EnforceDocument(fsm.DocumentPolicy, n.enforcePolicy)
 	n.answered = policy.NewAnswered(n.cfg.DataDir, n.queries, n.log.With("part", "policy"))
-	policies := &policy.Service{Node: n.node, Dialer: n.pool, Store: n.nodePolicy.store, Connected: n.connections, Level: machine.Level, IPv4: n.bulk4 != nil,
+	policies := &policy.Service{Node: n.node, Dialer: n.pool, Store: n.nodePolicy.store, Connected: n.connections, IPv4: n.bulk4 != nil,
 		Answered: n.answered, Leases: n.relays.Leases, File: func() config.Policy { return n.currentCfg.Load().Policy() }}
 	adminv1.RegisterPolicyServer(n.rpc, policies)
 	n.assembleMonitor(policies, registry)

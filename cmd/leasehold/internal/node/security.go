@@ -75,7 +75,7 @@ func (n *Process) endRevoked() {
 // serveRevocations lets operators revoke certificates, and puts the cluster's list in force on this node.
 func (n *Process) serveRevocations() {
 	s := &n.security
-	s.revocations = revoke.NewService(n.node, s.revoked, s.credentials, n.pool, n.machine.Level, n.log.With("part", "revocations"))
+	s.revocations = revoke.NewService(n.node, s.revoked, s.credentials, n.pool, n.log.With("part", "revocations"))
 	s.guard.UseRevocations(s.revocations)
 	n.node.EnforceDocument(fsm.DocumentRevocations, s.revocations.Enforce)
 	adminv1.RegisterRevocationsServer(n.rpc, s.revocations)

@@ -130,7 +130,7 @@ func (n *Process) Run(ctx context.Context, hangup <-chan os.Signal, stopping fun
 	watching.Go(func() { n.relays.Run(watch) })
 	watching.Go(func() { n.answered.Run(watch) })
 	watching.Go(func() { n.ingest.FollowAgents(watch) })
-	watching.Go(func() { n.nodePolicy.store.StoreFirst(watch, n.node, n.machine.Level, n.log) })
+	watching.Go(func() { n.nodePolicy.store.StoreFirst(watch, n.node, n.log) })
 	watching.Go(func() { n.monitor.Run(watch) })
 	n.systemd.Started()
 	var stopSignals <-chan os.Signal

@@ -59,7 +59,7 @@ func TestDigestIsThatOfVersionsWithoutIPv4(t *testing.T) {
 	if got := Digest(p, nil); got != released {
 		t.Errorf("digest %s, want %s", got, released)
 	}
-	if p.SensitiveIPv4 = []uint16{82}; Digest(p, nil) == released || !p.HasIPv4Keys() || len(Diff(config.Policy{Sensitive: p.Sensitive, Requestors: p.Requestors}, p)) != 1 {
+	if p.SensitiveIPv4 = []uint16{82}; Digest(p, nil) == released || len(Diff(config.Policy{Sensitive: p.Sensitive, Requestors: p.Requestors}, p)) != 1 {
 		t.Error("sensitive_options_ipv4 makes no difference")
 	}
 }

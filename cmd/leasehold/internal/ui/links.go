@@ -26,9 +26,6 @@ func fullestPools(counts *adminv1.LeaseCounts) *table {
 	t := &table{Title: "Fullest pools", Remark: link("All links", "links"), Head: []string{"Link", "Pool", "Kind", "Used"}, labels: map[string]string{"Pool": ""}, Plain: true,
 		Empty: "No source has named a pool that is in use."}
 	pools := counts.GetLinkPools()
-	if len(pools) == 0 { // older nodes count only single pools of prefixes
-		pools = counts.GetPools()
-	}
 	for _, p := range pools[:min(len(pools), cardRows)] {
 		t.add(link(cmp.Or(p.GetName(), p.GetPrefix()), "links?filter="+url.QueryEscape(p.GetPrefix())), ident(cmp.Or(strings.Join(p.GetPools(), " "), p.GetPrefix())),
 			dim(diagnose.PoolKind(p)), poolBar(p.GetUsed()))
@@ -92,7 +89,6 @@ func (s *Server) linkPage(r *request) *page {
 	if err != nil {
 		return noAnswerPage(err)
 	}
-	links = slices.DeleteFunc(links, func(l *adminv1.LinkCount) bool { return l.GetPrefix() != prefix }) // an older node sends all
 	if len(links) == 0 {
 		return &page{Verdict: newVerdict(unknown, "No link is called "+prefix, "A link is called by its first prefix."),
 			Actions: []cell{link("All links", "links")}, status: http.StatusNotFound}

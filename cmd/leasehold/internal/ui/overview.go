@@ -40,8 +40,6 @@ func verdictOf(o *adminv1.Overview, t relayCounts) verdict {
 			lead += " " + formatCount(len(found)-1, "more finding needs", "more findings need") + " your attention."
 		}
 		return newVerdict(found[0].GetSeverity(), found[0].GetTitle(), lead)
-	case o.GetNode() == "":
-		return newVerdict(unknown, "Not everything is known", "The node that answers runs an older version. Upgrade it to see relays and findings.")
 	case o.GetStatus().GetLeader() == "":
 		return newVerdict(unknown, "The nodes are electing a leader", "Answers wait for a few seconds.")
 	case slices.ContainsFunc(nodes, func(n *adminv1.NodeStatus) bool { return !n.GetReady() }):

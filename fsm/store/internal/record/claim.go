@@ -16,10 +16,10 @@ type Claim struct {
 	expires    uint32 // when its version of the lease runs out, in seconds of cluster time
 	LinkName   []byte // its name for the link
 
-	Further []byte // the further claims, as they are encoded; from format level 11 on
+	Further []byte // the further claims, as they are encoded
 }
 
-// MaxAgents is how many agents of one source the store knows at the newest format level.
+// MaxAgents is how many agents of one source the store knows.
 const MaxAgents = 32
 
 // The encoding of a claim, behind the address of an entry that has the bit packedClaims:

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/btree"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
@@ -15,7 +14,6 @@ import (
 // TestRestoreRefusesABindingThatEndedByItself sets the bit of an end on a binding in force.
 func TestRestoreRefusesABindingThatEndedByItself(t *testing.T) {
 	s := store.New()
-	s.SetLevel(level.LastTransactions)
 	storetest.ApplyClients(s, storetest.BenchStart, storetest.AsIs, 1)
 	s.Maintain(storetest.Context(s).Index+1, storetest.BenchStart+7200_000, 1)
 	v := s.Snapshot()

@@ -14,16 +14,10 @@ import (
 // and the claims so far. The claims of third servers stay. The losing report becomes a claim if it is from another server than the winning one. The
 // result is valid until the next call.
 func (r *Rules) mergeClaims(owner, loser *record.Entry, before record.Claim) record.Claim {
-	switch {
-	case !r.Level.SecondClaim:
-		return record.Claim{}
-	case !r.Level.ClaimsPerServer:
-		return r.chooseOneClaim(owner, loser, before)
-	}
 	claims := r.claimsExcept(&before, owner, loser)
 	if x := loser.OwnerClaim(); r.sources.IsOtherServer(&x, owner) {
 		claims.Add(x, owner.Source)
-		claims.Limit(r.sources.MaxAgents())
+		claims.Limit(record.MaxAgents)
 	}
 	return claims
 }
@@ -51,20 +45,15 @@ func (r *Rules) noteLoser(stored *table.Stored, e *record.Entry, sameLease bool)
 	if sameLease && stored.Entry.Reprieve() == record.Presumed { // a server has it
 		r.table.Edit(stored.Key(), (*record.Entry).EndReprieve)
 	}
-	if r.Level.HeldVersions {
-		r.passToOtherHolder(stored.Key(), &stored.Entry, e)
-	}
+	r.passToOtherHolder(stored.Key(), &stored.Entry, e)
 	claims := stored.Entry.OtherClaims
-	switch {
-	case sameLease:
+	if sameLease {
 		claims = r.claimsAfterLoss(&stored.Entry, e)
-	case r.Level.ClaimsPerServer:
+	} else {
 		claims = r.claimsExcept(&claims, &stored.Entry, e)
-		if own, isInherited := stored.Entry.FindHeirClaim(); isInherited && r.Level.KeepsNewer { // or the owner would count as a holder
+		if own, isInherited := stored.Entry.FindHeirClaim(); isInherited { // or the owner would count as a holder
 			claims.Add(own, own.Source)
 		}
-	case !r.sources.IsOtherServer(&claims, e):
-		claims = record.Claim{}
 	}
 	if claims.Source != 0 || stored.Entry.OtherClaims.Source != 0 {
 		r.table.SetClaims(stored.Key(), claims)
@@ -85,7 +74,7 @@ func (r *Rules) withdrawClaim(by *source.Reporter, key record.EntryKey, old, del
 		return owner != nil && owner.InMaintenance() && !r.hasClaim(deleter, old)
 	case old.Source: // no change for relays: the client uses the lifetime of its newest transaction
 		r.noteDeletion(old, deleter)
-		if own, isInherited := old.FindHeirClaim(); isInherited && own.Generation == heir.Generation && r.Level.KeepsNewer {
+		if own, isInherited := old.FindHeirClaim(); isInherited && own.Generation == heir.Generation {
 			heir = own // a resync repeats the deletion, and the heir still lacks this version
 		}
 		r.table.Edit(key, func(e *record.Entry) {
@@ -141,21 +130,18 @@ func (r *Rules) hasCopy(a *source.Agent, e *record.Entry) bool {
 // client renewed e after the last look at x's source, and x is from a different transaction.
 func (r *Rules) clientHasLeft(x *record.Claim, e *record.Entry) bool {
 	otherTransaction := max(x.Expiry()-e.Expiry(), e.Expiry()-x.Expiry()) > record.ExpiryRounding
-	return r.Level.ClaimsPerServer && x.Source != e.Source && e.LastTransaction > r.sources.At(x.Source).ProvenUntil() && otherTransaction
+	return x.Source != e.Source && e.LastTransaction > r.sources.At(x.Source).ProvenUntil() && otherTransaction
 }
 
 // isOnlyPresumed reports whether the owner of a lease has never reported it. That owner must not keep a claim when another server reports the
 // lease: it would never withdraw it.
 func (r *Rules) isOnlyPresumed(e *record.Entry) bool {
-	return r.Level.EndsPresumedSoon && e.Reprieve() == record.Presumed
+	return e.Reprieve() == record.Presumed
 }
 
 // timeForALook returns the time from the deletion of a presumed lease to its first check, and between two checks. So Entry.Until also says from
 // when on a look counts. A check must not need a look after its own time: looks arrive late, by seconds on slow disks.
 func (r *Rules) timeForALook(e *record.Entry) binding.Time {
-	if !r.Level.EndsPresumedSoon {
-		return 0
-	}
 	return min(max(binding.Time(e.Valid)*1000/12, source.MarkAfter), recheckAfter)
 }
 
@@ -172,14 +158,10 @@ func (r *Rules) staysPresumed(e *record.Entry) bool {
 // keepPresumed keeps a presumed lease, and sets when a tick checks it again. Waiting for a resync would not be enough, because an agent makes none
 // after it has only lost its connection. Near its expiry the lease stops being presumed, so that the patrol can extend it.
 func (r *Rules) keepPresumed(key record.EntryKey, old *record.Entry) {
-	away := r.Clock - r.sources.RunningAgent(old.Source, old.Generation).Complete
-	until := r.Clock + min(max(away, source.MarkAfter), recheckAfter)
 	latest := extendFrom(old.Expiry(), old.Valid)
-	isNearExpiry := until >= latest
-	if r.Level.EndsPresumedSoon { // after an outage, an agent that seems to be away may look in the next moment
-		latest += (old.Expiry() - latest) / 2 // that leaves the time for a round of the patrol
-		until, isNearExpiry = min(r.Clock+r.timeForALook(old), latest), r.Clock >= latest
-	}
+	latest += (old.Expiry() - latest) / 2 // that leaves the time for a round of the patrol
+	// After an outage, an agent that seems to be away may look in the next moment.
+	until, isNearExpiry := min(r.Clock+r.timeForALook(old), latest), r.Clock >= latest
 	r.table.Edit(key, func(e *record.Entry) {
 		if e.Until = until; isNearExpiry {
 			e.EndReprieve()
@@ -206,7 +188,7 @@ func (r *Rules) outlivesEnd(end, e *record.Entry, sameClient bool) bool {
 
 // extendToClaim gives an IPv4 lease that has run out its Source.ClaimedLifetime. It reports whether the lease stays.
 func (r *Rules) extendToClaim(key record.EntryKey, old record.Entry) bool {
-	if !r.Level.KeepsNewer || !old.IPv4() {
+	if !old.IPv4() {
 		return false
 	}
 	e := old

@@ -31,7 +31,7 @@ func TestOnlyTheSameDatabaseProvesForAnotherServer(t *testing.T) {
 }
 
 func TestALeaseEndsWhenItsLastServerDeletesIt(t *testing.T) {
-	now := storetest.NewProving().Now
+	now := storetest.NewDriver().Now
 	for _, lease := range []binding.Change{storetest.Host4(storetest.PairAddress, 1, now), storetest.Grant6(1, now)} {
 		for _, order := range []string{"abcd", "dcba", "bdac", "cadb"} {
 			for _, sweeps := range []bool{false, true} {
@@ -54,7 +54,7 @@ func TestALeaseEndsWhenItsLastServerDeletesIt(t *testing.T) {
 }
 
 func TestAReleaseEndsALeaseAtOnceAndFreesItAtTheLastServer(t *testing.T) {
-	lease := storetest.Host4(storetest.PairAddress, 1, storetest.NewProving().Now)
+	lease := storetest.Host4(storetest.PairAddress, 1, storetest.NewDriver().Now)
 	s, a, b := storetest.NewPair(storetest.PairPool(), lease)
 	s.Send("x", a.Epoch, s.EndOf(lease, binding.Released))
 	s.WantLeases(t, "released at a", 0)
@@ -90,7 +90,7 @@ func TestADeletionWhileThePartnersAgentIsAway(t *testing.T) {
 }
 
 func TestADeletionLeavesAnOverduePrefixThatThePartnerMayHaveRenewed(t *testing.T) {
-	now := storetest.NewProving().Now
+	now := storetest.NewDriver().Now
 	s, a, _ := storetest.NewPair(storetest.Grant6(1, now), storetest.Grant6(2, now))
 	s.LookAfter(25_000)
 	s.Send("x", a.Epoch, s.EndOf(storetest.Grant6(1, now+10_000), binding.Deleted), s.EndOf(storetest.Grant6(2, now), binding.Deleted))
@@ -102,7 +102,7 @@ func TestADeletionLeavesAnOverduePrefixThatThePartnerMayHaveRenewed(t *testing.T
 }
 
 func TestAgentsThatAreAwayInTurnsEndNoPrefix(t *testing.T) {
-	s, _, _ := storetest.NewPair(storetest.Grant6(1, storetest.NewProving().Now))
+	s, _, _ := storetest.NewPair(storetest.Grant6(1, storetest.NewDriver().Now))
 	s.SetLevel(level.Max)
 	s.LookAlone(60, proof.Apart, "a")
 	s.LookAfter(60_000)
@@ -114,7 +114,7 @@ func TestAgentsThatAreAwayInTurnsEndNoPrefix(t *testing.T) {
 
 func TestADismissedServersPrefixWaitsForThePartnersNextLook(t *testing.T) {
 	for name, what := range map[string]store.Forget{"maintenance": {Agent: "b", Maintenance: true}, "retire": {Agent: "b", Keep: true}} {
-		s, _, _ := storetest.NewPair(storetest.Grant6(1, storetest.NewProving().Now))
+		s, _, _ := storetest.NewPair(storetest.Grant6(1, storetest.NewDriver().Now))
 		s.SetLevel(level.Max)
 		s.LookAlone(60, proof.Apart, "a")
 		s.LookAfter(30_000)
@@ -152,7 +152,7 @@ func TestADeletedPrefixWaitsForThePartnersNextLook(t *testing.T) {
 // While the cluster has no leader all agents seem to be away. Kea before 3.0 writes a release like a deletion.
 func TestAPrefixThatBothDeleteDuringAnElectionEnds(t *testing.T) {
 	for _, bHasItAgain := range []bool{false, true} {
-		lease := storetest.Grant6(1, storetest.NewProving().Now)
+		lease := storetest.Grant6(1, storetest.NewDriver().Now)
 		lease.Binding.Valid = 900
 		s, a, b := storetest.NewPair(lease)
 		s.Now += 5000
@@ -220,7 +220,7 @@ func TestNoAddressIsFreeWhileAServerHasIt(t *testing.T) {
 		s, a, b := storetest.NewPair(storetest.PairPool())
 		twin, _, _ := storetest.NewPair(storetest.PairPool()) // is restored again and again
 		both := func(f func(s *storetest.Driver)) { twin.Now = s.Now; f(s); f(twin) }
-		formatLevel := rapid.SampledFrom([]uint32{level.Max, level.Pairs}).Draw(t, "level")
+		formatLevel := rapid.SampledFrom([]uint32{level.Max, level.Floor}).Draw(t, "level")
 		both(func(s *storetest.Driver) { s.SetLevel(formatLevel) })
 		servers, runs := []*modelServer{{source: "x", run: a}, {source: "x", run: b}}, uint64(3)
 		if source := rapid.SampledFrom([]string{"", "x", "y"}).Draw(t, "third"); source != "" {
@@ -318,7 +318,7 @@ func TestNoAddressIsFreeWhileAServerHasIt(t *testing.T) {
 }
 
 func TestAComparisonGoesByTheServersOwnReports(t *testing.T) {
-	now := storetest.NewProving().Now
+	now := storetest.NewDriver().Now
 	s, _, _ := storetest.NewPair(storetest.Grant6(1, now), storetest.Grant6(2, now))
 	s.LookAfter(2*source.OnTheWay, "a", "b")
 	s.State6("x", storetest.Run("a", 3), storetest.Grant6(1, now-2000))
@@ -329,7 +329,7 @@ func TestAComparisonGoesByTheServersOwnReports(t *testing.T) {
 
 // A server that has lost its leases gives a client a second prefix. The client may use the first for as long as the partner has it.
 func TestNewLeaseAfterALossLeavesThePartnersLease(t *testing.T) {
-	first := storetest.Grant6(1, storetest.NewProving().Now)
+	first := storetest.Grant6(1, storetest.NewDriver().Now)
 	first.Binding.IAID = 1
 	s, _, _ := storetest.NewPair(first)
 	s.Now += 6000

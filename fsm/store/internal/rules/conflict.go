@@ -56,7 +56,7 @@ func (r *Rules) isSameClient(by *source.Reporter, stored *table.Stored, duid []b
 
 // hasOtherClientID reports whether a pair has two IPv4 clients with the MAC address in duid. If it is split, it can give both one address.
 func (r *Rules) hasOtherClientID(by *source.Reporter, duid []byte, old, e *record.Entry) bool {
-	return r.Level.KeepsNewer && e.IPv4() && old.Source == e.Source && record.HaveOtherClientIDs(duid, old.Options, e.Options) && by.IsOfPair()
+	return e.IPv4() && old.Source == e.Source && record.HaveOtherClientIDs(duid, old.Options, e.Options) && by.IsOfPair()
 }
 
 // noteEndedLease handles the report e of a lease whose end is stored. Either its server has missed that end, or it has gone back to older data.
@@ -81,7 +81,7 @@ func (r *Rules) takesEffect(by *source.Reporter, duid []byte, e *record.Entry, s
 
 // ignoreOldLink handles an outdated report, which names a link that the client has left.
 func (r *Rules) ignoreOldLink(by *source.Reporter, e *record.Entry, stored *table.Stored) outcome {
-	if r.Level.ResyncsPerSession && stored.Entry.Source == e.Source {
+	if stored.Entry.Source == e.Source {
 		var h table.Handle
 		if a := e.Address(); r.table.FindActive(&h, table.Hint{}, stored.Place, stored.DUID, &a) {
 			r.noteOlderVersion(by, &h, stored, e)
@@ -93,9 +93,7 @@ func (r *Rules) ignoreOldLink(by *source.Reporter, e *record.Entry, stored *tabl
 // ignoreOlderReport handles a report that has lost against an active lease of the same client. It may still bring option 82.
 func (r *Rules) ignoreOlderReport(by *source.Reporter, e *record.Entry, stored *table.Stored) outcome {
 	r.noteDispute(stored.DUID, e, stored.DUID, &stored.Entry)
-	if r.Level.KeepsNewer { // its server no longer has another client's lease
-		r.sources.SettleContest(e)
-	}
+	r.sources.SettleContest(e) // its server no longer has another client's lease
 	r.disown(by, stored)
 	r.noteLoser(stored, e, sameIA(&stored.Entry, e))
 	if e.IPv4() {
@@ -123,7 +121,7 @@ func (r *Rules) ignoreLoser(by *source.Reporter, duid []byte, e *record.Entry, s
 // so neither its deletion nor its resync shows a release.
 func (r *Rules) keepAsLost(by *source.Reporter, duid []byte, e *record.Entry, stored *table.Stored) {
 	old := &stored.Entry
-	if !r.Level.KeepsNewer || !old.Replaced || !by.IsStillListing() || !compareVersions(e, old).isOlder() {
+	if !old.Replaced || !by.IsStillListing() || !compareVersions(e, old).isOlder() {
 		return
 	}
 	if old.Source != e.Source || r.sources.RunningAgent(old.Source, old.Generation) == nil {
@@ -153,27 +151,19 @@ func (r *Rules) moveReportedLease(by *source.Reporter, place uint64, e *record.E
 // noteOverruled records a dispute if the report e has replaced a lease that another server still has.
 func (r *Rules) noteOverruled(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) {
 	old := &stored.Entry
-	deleted := r.Level.ClaimsPerServer && old.Replaced
-	if !deleted && (old.Source != e.Source || by.IsOfOtherServer(old)) {
+	if !old.Replaced && (old.Source != e.Source || by.IsOfOtherServer(old)) {
 		r.noteDispute(stored.DUID, old, duid, e)
 	}
 }
 
 // leaseWins reports whether the lease e, reported for the client duid, wins against the stored entry. Pass sameDUID as true if both are of one client.
 func (r *Rules) leaseWins(by *source.Reporter, duid []byte, old, e *record.Entry, sameDUID bool) bool {
-	switch sameClient := sameDUID && sameIA(old, e); {
-	case old.Source != e.Source:
-	case r.Level.KeepsNewer:
-		return r.versionWins(by, duid, old, e, sameClient)
-	case r.Level.HeldVersions:
-		return r.heldVersionWins(by, duid, old, e, sameClient)
+	if old.Source == e.Source {
+		return r.versionWins(by, duid, old, e, sameDUID && sameIA(old, e))
 	}
 	repeated := sameDUID && sameTransaction(old, e)
-	if !repeated && r.returnsAtOnce(by, old, e) {
-		return true
-	}
 	at := e.LastTransaction
-	if repeated && r.Level.SecondClaim && isCopyOf(e, old) {
+	if repeated && isCopyOf(e, old) {
 		at = old.LastTransaction // two sources calculate slightly different times, and that must not decide which owns the lease
 	}
 	return r.reportWins(binding.News{Event: binding.Upsert}, by, old, at, repeated)
@@ -191,16 +181,16 @@ func isCopyOf(e, old *record.Entry) bool {
 // the facts, and binding.News.Wins decides.
 func (r *Rules) reportWins(n binding.News, by *source.Reporter, old *record.Entry, at binding.Time, repeated bool) bool {
 	stored := old.LastEvent()
-	if r.Level.ExpiryIsNoTransaction && old.Inferred && old.State == binding.Expired {
+	if old.Inferred && old.State == binding.Expired {
 		stored = old.LastTransaction
 	}
 	n.SameSource = old.Source == by.Number
 	n.Age = binding.CompareAge(at, stored)
 	n.Ended = old.Ended()
-	n.Swept = r.Level.SweptLeaseMayReturn && old.State == binding.Swept
+	n.Swept = old.State == binding.Swept
 	n.Higher = by.Name > r.sources.At(old.Source).Name
 	isOlderExpiry := n.Expiry && by.IsOfPair() && !old.Ended() && at < old.Expiry()-record.HalfSecond // the partner has renewed it
-	if n.SameSource && (isOlderExpiry || r.isLateUpdate(by, old, at)) {
+	if n.SameSource && isOlderExpiry {
 		return false
 	}
 	if n.SameSource && by.IsOfOtherServer(old) {

@@ -57,7 +57,7 @@ func (r *Rules) endDisplaced(by *source.Reporter, c *binding.Change, report *rec
 // came and went at the partner, unseen, while the pair was apart. The next resync ends the stored lease, although it is in use.
 func (r *Rules) isOverwrittenByEnd(by *source.Reporter, stored *table.Stored, c *binding.Change, report *record.Entry) bool {
 	old, duid := &stored.Entry, c.Binding.DUID
-	if !r.Level.KeepsNewer || old.Source != by.Number || !by.HasPartner() || by.HasHadMaintenanceSince(old.LastTransaction) || !r.isInUse(old) {
+	if old.Source != by.Number || !by.HasPartner() || by.HasHadMaintenanceSince(old.LastTransaction) || !r.isInUse(old) {
 		return false
 	}
 	if len(duid) == 0 || c.Reason == binding.Declined || r.isSameClient(by, stored, duid, report) {
@@ -84,7 +84,7 @@ func (r *Rules) isInUse(e *record.Entry) bool {
 
 // hasTwoClients reports whether a pair reports the IPv4 lease e, while another client's entry of that pair is stored.
 func (r *Rules) hasTwoClients(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) bool {
-	return r.Level.KeepsNewer && e.IPv4() && stored.Entry.Source == e.Source && by.HasPartner() && !r.isSameClient(by, stored, duid, e)
+	return e.IPv4() && stored.Entry.Source == e.Source && by.HasPartner() && !r.isSameClient(by, stored, duid, e)
 }
 
 // hasLostInSplit reports whether the lease e, which has lost against the stored entry, was granted while the partner gave its address to another

@@ -1,7 +1,6 @@
 package rules_test
 
 import (
-	"fmt"
 	"maps"
 	"testing"
 
@@ -13,7 +12,7 @@ import (
 )
 
 func TestDeletionsAtOneServerAreCounted(t *testing.T) {
-	at := storetest.NewProving().Now - 1000
+	at := storetest.NewDriver().Now - 1000
 	wiped, released := storetest.Grant6(1, at), storetest.Grant6(2, at)
 	s, a, b := storetest.NewPair(wiped, released)
 	want := func(when string, want map[string]int) {
@@ -33,7 +32,7 @@ func TestDeletionsAtOneServerAreCounted(t *testing.T) {
 }
 
 func TestDeletionsDuringMaintenanceAreCounted(t *testing.T) {
-	wiped := storetest.Grant6(1, storetest.NewProving().Now-1000)
+	wiped := storetest.Grant6(1, storetest.NewDriver().Now-1000)
 	s, a, _ := storetest.NewPair(wiped)
 	s.SetLevel(level.Max)
 	s.Forget(storetest.Context(s.Store).Index+1, s.Now, "x", store.Forget{Agent: "b", Maintenance: true})
@@ -47,23 +46,19 @@ func TestDeletionsDuringMaintenanceAreCounted(t *testing.T) {
 }
 
 func TestAServerWithoutContactEndsItsOwnLeases(t *testing.T) {
-	for l, want := range map[uint32]uint64{level.Pairs: 3, level.Outages: 2} {
-		shared := storetest.Grant6(1, storetest.NewProving().Now-1000)
-		s, a, _ := storetest.NewPair(shared)
-		s.SetLevel(l)
-		early := storetest.Grant6(3, s.Now) // the partner gets it, but its agent has stopped
-		s.Send("x", a.Epoch, early)
-		s.LookAfter(1000, "a")
-		s.LookAlone(4, proof.Apart, "a")
-		s.Restart(t)
-		s.SetLevel(l)
-		own := storetest.Grant6(2, s.Now)
-		s.Send("x", a.Epoch, own)
-		s.Send("x", a.Epoch, s.EndOf(own, binding.Deleted), s.EndOf(early, binding.Deleted), s.EndOf(shared, binding.Deleted))
-		s.LookAlone(4, proof.Apart, "a")
-		s.WantLeases(t, fmt.Sprint("level ", l), want)
-		if _, ok := s.Active(1); !ok {
-			t.Errorf("level %d: the lease that the partner has reported has ended", l)
-		}
+	shared := storetest.Grant6(1, storetest.NewDriver().Now-1000)
+	s, a, _ := storetest.NewPair(shared)
+	early := storetest.Grant6(3, s.Now) // the partner gets it, but its agent has stopped
+	s.Send("x", a.Epoch, early)
+	s.LookAfter(1000, "a")
+	s.LookAlone(4, proof.Apart, "a")
+	s.Restart(t)
+	own := storetest.Grant6(2, s.Now)
+	s.Send("x", a.Epoch, own)
+	s.Send("x", a.Epoch, s.EndOf(own, binding.Deleted), s.EndOf(early, binding.Deleted), s.EndOf(shared, binding.Deleted))
+	s.LookAlone(4, proof.Apart, "a")
+	s.WantLeases(t, "after the deletions", 2)
+	if _, ok := s.Active(1); !ok {
+		t.Error("the lease that the partner has reported has ended")
 	}
 }

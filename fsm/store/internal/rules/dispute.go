@@ -43,7 +43,7 @@ type dispute struct {
 	kind      binding.ConflictKind
 	first     binding.Time
 	last      binding.Time
-	isSplit   bool // two servers of one source have given the address to two clients; from format level 14 on
+	isSplit   bool // two servers of one source have given the address to two clients
 	isDropped bool // the losing server no longer has the lease, and has not reported its end
 }
 
@@ -234,7 +234,7 @@ func compareDisputes(x, y disputeKey) int {
 // is replicated and changes answers.
 func (r *Rules) noteDispute(lostDUID []byte, lost *record.Entry, wonDUID []byte, won *record.Entry) {
 	x, y := sideOf(lostDUID, lost), sideOf(wonDUID, won)
-	if r.Level.KeepsNewer && lost.IPv4() && x.source == y.source {
+	if lost.IPv4() && x.source == y.source {
 		x.clientID, y.clientID = record.Lease4(lostDUID, lost.Options).ClientID, record.Lease4(wonDUID, won.Options).ClientID
 	}
 	kind, differ := x.disagrees(&y)
@@ -253,16 +253,15 @@ func (r *Rules) noteDispute(lostDUID []byte, lost *record.Entry, wonDUID []byte,
 		}
 		return
 	}
-	isSplit := sameSource && r.Level.KeepsNewer
-	if isSplit && r.wasGivenBack(lostDUID, lost) && !r.mayHaveComeBack(won, lost) {
+	if sameSource && r.wasGivenBack(lostDUID, lost) && !r.mayHaveComeBack(won, lost) {
 		return
 	}
-	if r.Level.Contests && lost.IPv4() && twoClients {
+	if lost.IPv4() && twoClients {
 		r.sources.NoteContest(lostDUID, lost, sameSource)
 	}
 	x.duid, y.duid = bytes.Clone(x.duid), bytes.Clone(y.duid)
 	x.clientID, y.clientID = bytes.Clone(x.clientID), bytes.Clone(y.clientID)
-	r.Disputes.add(disputeKey{lost.Address(), lost.Source, x.agent}, dispute{lost: x, won: y, gen: lost.Generation, kind: kind, first: r.Clock, last: r.Clock, isSplit: isSplit})
+	r.Disputes.add(disputeKey{lost.Address(), lost.Source, x.agent}, dispute{lost: x, won: y, gen: lost.Generation, kind: kind, first: r.Clock, last: r.Clock, isSplit: sameSource})
 }
 
 // noteFormerWinner lists the stored lease as a loser of a split, because the other client's lease e has replaced it. Its server may have lost it.

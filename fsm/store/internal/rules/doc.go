@@ -12,7 +12,6 @@
 // An argument "by" is the session whose report is being applied. It is nil during a tick. Package source explains the words resync, generation,
 // missing and look.
 //
-// The same log must give the same state on every node and in every release. So a rule never changes. A new rule gets a switch in
-// fsm/internal/level, and stands beside the old one, in the function that decides: if r.Level.TheSwitch. If a whole function then serves only
-// old levels, it moves to legacy.go. DESIGN.md has the reasons for the rules.
+// The same log must give the same state on every node, also during an upgrade. So a changed rule gets a switch in fsm/internal/level, and
+// stands beside the old one until the next release: if r.Level.TheSwitch. DESIGN.md has the reasons for the rules.
 package rules

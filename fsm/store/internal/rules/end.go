@@ -16,7 +16,6 @@ import (
 //	endExpired       it has run out, and a renewal is ruled out or the grace time is over   Expired
 //	endSuperseded    it has run out, and a newer lease contradicts it                       Expired
 //	endSwept         a resync proves that its server has removed it, or an operator asks    Swept
-//	endSweptEarly    the same, just before a move; only at format level 5                   Swept
 //	endReplaced      its server lacks it, and its client has another or a partner ended it  Expired
 //	endPresumed      one server has deleted it, and its partner turns out not to have it    Deleted
 //
@@ -37,17 +36,17 @@ const (
 func (r *Rules) judgeReportedEnd(by *source.Reporter, c *binding.Change, report *record.Entry, stored *table.Stored) reportedEnd {
 	b, old := &c.Binding, &stored.Entry
 	namesClient, ownLease := len(b.DUID) > 0, old.Source == by.Number
-	expiry := r.Level.ExpiryIsNoTransaction && c.Reason == binding.Expired
+	expiry := c.Reason == binding.Expired
 	// A server that has got the lease by withdrawClaim may know only an older transaction.
-	inherited := r.Level.ClaimsPerServer && old.Replaced && ownLease && old.Generation == by.Generation
+	inherited := old.Replaced && ownLease && old.Generation == by.Generation
 	winsByOrder := !expiry && (inherited || r.endWinsByOrder(by, old))
 	newEnough := winsByOrder || r.reportWins(binding.News{Event: binding.End, Expiry: expiry}, by, old, record.ClampTime(b.LastTransaction), false)
 	switch {
 	case namesClient && (!r.isSameClient(by, stored, b.DUID, report) || b.IAID != old.IAID):
 		return endIsForOtherLease
-	case !namesClient && r.Level.Contests && old.IPv4() && !ownLease: // it may mean a lease that has lost against this one
+	case !namesClient && old.IPv4() && !ownLease: // it may mean a lease that has lost against this one
 		return endIsForOtherLease
-	case !namesClient && r.Level.KeepsNewer && c.Reason == binding.Deleted && ownLease && r.hasLost(by, old): // it means what a restore has brought
+	case !namesClient && c.Reason == binding.Deleted && ownLease && r.hasLost(by, old): // it means what a restore has brought
 		return endIsForOtherLease
 	case !newEnough, r.mayReleaseEarlierLease(by, c, old):
 		return endIsTooOld
@@ -61,7 +60,7 @@ func (r *Rules) judgeReportedEnd(by *source.Reporter, c *binding.Change, report 
 
 // mayReleaseEarlierLease reports whether a resync may repeat an old release c, after which the client has got the lease e from the reporter's partner.
 func (r *Rules) mayReleaseEarlierLease(by *source.Reporter, c *binding.Change, e *record.Entry) bool {
-	if !r.Level.KeepsNewer || c.Reason != binding.Released || !mayRepeatEarlierEnd(by, c, e.LastTransaction) || e.Source != by.Number {
+	if c.Reason != binding.Released || !mayRepeatEarlierEnd(by, c, e.LastTransaction) || e.Source != by.Number {
 		return false
 	}
 	reporter, owner := r.sources.RunningAgent(by.Number, by.Generation), e.OwnerClaim()
@@ -208,11 +207,6 @@ func (r *Rules) endSwept(src *source.Source, key record.EntryKey) {
 	}
 }
 
-// endSweptEarly is endSwept for a lease that was about to move to another link. Only format level 5 does that: see moveTo.
-func (r *Rules) endSweptEarly(key record.EntryKey, old *record.Entry) {
-	r.storeInferredEnd(nil, key.Place, key.DUID, old, binding.Swept)
-}
-
 // endReplaced ends a missing lease after its client has got another lease, or after a partner server has deleted it. The lease stays if another
 // server still has it.
 func (r *Rules) endReplaced(by *source.Reporter, key record.EntryKey) {
@@ -237,15 +231,11 @@ func (r *Rules) endAt(by *source.Reporter, key record.EntryKey, reason binding.S
 func (r *Rules) storeInferredEnd(by *source.Reporter, place uint64, duid []byte, old *record.Entry, reason binding.State) {
 	end := *old
 	end.State = reason
-	if r.Level.EndKeepsLastTransaction {
-		end.Inferred = true
-	} else {
-		end.LastTransaction = r.Clock
-	}
-	if r.Level.ResyncsPerSession && reason != binding.Moved { // later reports are never compared with the end of a move
+	end.Inferred = true
+	if reason != binding.Moved { // later reports are never compared with the end of a move
 		end.SetEnder(r.sources.At(old.Source).ServerOf(old.Generation))
 	}
-	if r.Level.KeepsNewer && reason == binding.Reassigned && old.Replaced { // the owner has only inherited it
+	if reason == binding.Reassigned && old.Replaced { // the owner has only inherited it
 		end.SetEnder(source.UnknownServer)
 	}
 	r.storeEnd(by, place, duid, old, &end)
@@ -255,13 +245,9 @@ func (r *Rules) storeInferredEnd(by *source.Reporter, place uint64, duid []byte,
 func (r *Rules) storeReportedEnd(by *source.Reporter, stored *table.Stored, c *binding.Change) {
 	end := stored.Entry
 	end.State, end.LastTransaction, end.Source = c.Reason, record.ClampTime(c.Binding.LastTransaction), by.Number
-	if r.Level.KeepsNewer {
-		end.LastTransaction = dateEnd(by, &stored.Entry, end.LastTransaction)
-	}
-	if r.Level.ResyncsPerSession {
-		end.Generation = by.Generation
-		end.SetEnder(by.Session)
-	}
+	end.LastTransaction = dateEnd(by, &stored.Entry, end.LastTransaction)
+	end.Generation = by.Generation
+	end.SetEnder(by.Session)
 	r.storeEnd(by, stored.Place, stored.DUID, &stored.Entry, &end)
 	if stored.Entry.Source != by.Number {
 		r.noteDispute(stored.DUID, &stored.Entry, stored.DUID, &end)
@@ -276,7 +262,7 @@ func (r *Rules) storeEnd(by *source.Reporter, place uint64, duid []byte, old, en
 	if !end.Moved() && old.Expiry() > r.Clock {
 		end.Until = record.ClampTime(min(old.Expiry(), r.Clock+record.KeepEarlyEndFor))
 	}
-	end.KeptForRelays = !end.Moved() && len(end.Chain) > 0 && r.Level.KeepsRelays
+	end.KeptForRelays = !end.Moved() && len(end.Chain) > 0
 	delete(r.deletions, old.Address())
 	r.table.ReplaceByEnd(place, duid, old, end)
 }

@@ -32,10 +32,10 @@ type oneLease struct {
 	grant binding.Change
 }
 
-// newOneLease makes a prefix of 20 s, which nobody has reported yet. The level 0 is the newest.
-func newOneLease(formatLevel uint32) oneLease {
+// newOneLease makes a prefix of 20 s, which nobody has reported yet.
+func newOneLease() oneLease {
 	s := &storetest.Driver{Store: store.New(), Now: 1_800_000_000_000}
-	s.SetLevel(cmp.Or(formatLevel, level.Max))
+	s.SetLevel(level.Max)
 	grant := storetest.Grant6(1, s.Now)
 	grant.Binding.IAID = 1
 	return oneLease{s, grant}
@@ -64,7 +64,6 @@ func TestJudgeReportedEnd(t *testing.T) {
 	atExpiry := func(b *binding.Binding) { b.LastTransaction += 20_000 }
 	noClient := func(b *binding.Binding) { b.DUID = nil }
 	for name, tc := range map[string]struct {
-		level  uint32
 		ipv4   bool
 		single bool // whether the lease's server has no partner
 		by     storetest.Reporter
@@ -72,15 +71,13 @@ func TestJudgeReportedEnd(t *testing.T) {
 		edit   func(*binding.Binding) // nil: the end has the client and the time of the lease
 		want   rules.ReportedEnd
 	}{
-		"released":                     {by: ownServer, want: rules.EndIsTransaction},
-		"declined":                     {by: ownServer, reason: binding.Declined, want: rules.EndIsTransaction},
-		"deleted":                      {by: ownServer, reason: binding.Deleted, want: rules.EndIsDeletion},
-		"expired":                      {by: ownServer, reason: binding.Expired, edit: atExpiry, want: rules.EndIsExpiry},
-		"an older version expired":     {by: ownServer, reason: binding.Expired, edit: newer, want: rules.EndIsTooOld},
-		"expired, at level 4":          {level: level.Sweeps, by: ownServer, reason: binding.Expired, want: rules.EndIsTransaction},
-		"older, at a single server":    {single: true, by: ownServer, edit: older, want: rules.EndIsTransaction},
-		"older, in a pair":             {by: ownServer, edit: older, want: rules.EndIsTransaction},
-		"older, in a pair at level 12": {level: level.Outages, by: ownServer, edit: older, want: rules.EndIsTooOld},
+		"released":                  {by: ownServer, want: rules.EndIsTransaction},
+		"declined":                  {by: ownServer, reason: binding.Declined, want: rules.EndIsTransaction},
+		"deleted":                   {by: ownServer, reason: binding.Deleted, want: rules.EndIsDeletion},
+		"expired":                   {by: ownServer, reason: binding.Expired, edit: atExpiry, want: rules.EndIsExpiry},
+		"an older version expired":  {by: ownServer, reason: binding.Expired, edit: newer, want: rules.EndIsTooOld},
+		"older, at a single server": {single: true, by: ownServer, edit: older, want: rules.EndIsTransaction},
+		"older, in a pair":          {by: ownServer, edit: older, want: rules.EndIsTransaction},
 
 		"released at the partner": {by: partnerServer, want: rules.EndIsTransaction},
 		"deleted at the partner":  {by: partnerServer, reason: binding.Deleted, want: rules.EndIsDeletion},
@@ -97,10 +94,9 @@ func TestJudgeReportedEnd(t *testing.T) {
 		"no client, another source":       {by: otherSource, edit: noClient, want: rules.EndIsTransaction},
 		"IPv4, no client":                 {ipv4: true, by: ownServer, edit: noClient, want: rules.EndIsTransaction},
 		"IPv4, no client, another source": {ipv4: true, by: otherSource, edit: noClient, want: rules.EndIsForOtherLease},
-		"IPv4, no client, at level 9":     {level: level.IPv4, ipv4: true, by: otherSource, edit: noClient, want: rules.EndIsTransaction},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newOneLease(tc.level)
+			s := newOneLease()
 			resync := s.State6
 			if tc.ipv4 {
 				s.grant, resync = storetest.Host4(storetest.PairAddress, 1, s.Now), s.State
@@ -169,7 +165,6 @@ func TestJudgeDue(t *testing.T) {
 	wider, next := netip.PrefixFrom(storetest.Delegated(0).Addr(), 48), storetest.Delegated(2)
 
 	for name, tc := range map[string]struct {
-		level uint32
 		steps steps
 		want  rules.DueLease
 	}{
@@ -192,7 +187,6 @@ func TestJudgeDue(t *testing.T) {
 		"the partner lacks it":          {steps: steps{pair, partnerWatches}, want: rules.DueOverdue},
 
 		"another client gets an overlap": {steps: steps{listed, soon, gets(2, 1, wider), runsOut}, want: rules.DueSuperseded},
-		"an overlap at level 10":         {level: level.Proofs, steps: steps{listed, soon, gets(2, 1, wider), runsOut}, want: rules.DueOverdue},
 		"its IAID gets another lease":    {steps: steps{listed, soon, gets(1, 1, next), runsOut, otherLooks}, want: rules.DueSuperseded},
 		"its renewal may still come":     {steps: steps{listed, soon, gets(1, 1, next), runsOut}, want: rules.DueOverdue},
 		"another IAID gets a lease":      {steps: steps{listed, soon, gets(1, 2, next), runsOut, otherLooks}, want: rules.DueOverdue},
@@ -201,7 +195,7 @@ func TestJudgeDue(t *testing.T) {
 		"deleted, and the partner lacks it": {steps: steps{pair, soon, deleted, wait(5 * time.Second), partnerLooks}, want: rules.DueDeleted},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newOneLease(tc.level)
+			s := newOneLease()
 			for _, step := range tc.steps {
 				step(s)
 			}
@@ -234,7 +228,7 @@ func TestRepeatedReleaseSparesThePartnersNextLease(t *testing.T) {
 func TestClientReturnsWhileTheAgentRestarts(t *testing.T) {
 	for _, reason := range []binding.State{binding.Released, binding.Deleted} {
 		for later, want := range map[binding.Time]uint64{900: 1, 3000: 0} {
-			s := newOneLease(0)
+			s := newOneLease()
 			s.State6("x", ownServer.Statement, s.grant)
 			s.Now += later
 			release := s.EndOf(s.grant, reason)

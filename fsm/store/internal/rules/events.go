@@ -49,15 +49,13 @@ func (r *Rules) emitUnseen(reason string, duid []byte, e *record.Entry, from, un
 	if until == record.Never {
 		until = 0
 	}
-	if r.Level.Coverage {
-		r.emitWithTimes(leaseevent.Unseen, reason, 0, duid, e, from, until)
-	}
+	r.emitWithTimes(leaseevent.Unseen, reason, 0, duid, e, from, until)
 }
 
 // emitMissing emits a Doubt event for a lease that the sweep keeps although its server lacks it. Keeping the lease does no harm to routing. But a
 // reader of events could attribute the address to the wrong customer.
 func (r *Rules) emitMissing(src *source.Source, rec record.Record, e record.Packed) {
-	if r.Events == nil || !src.Lacks(e.Generation()) || !r.Level.Coverage && src.HasLost(r.Clock) { // below level 11 a loss puts the whole source in doubt
+	if r.Events == nil || !src.Lacks(e.Generation()) {
 		return
 	}
 	if lease := rec.Unpack(e); r.sources.LastLook(&lease) < r.Clock-leaseevent.Exactness {
@@ -105,15 +103,15 @@ func yieldDoubts(v *source.View, src *source.Source, lease *record.Entry, e leas
 		return yield(e)
 	}
 	switch {
-	case lease.Reprieve() == record.RanOut && v.Level.Coverage:
+	case lease.Reprieve() == record.RanOut:
 		e.Seen = lease.LastTransaction
 		return doubt(leaseevent.Unseen, leaseevent.Overdue) && (!src.Lacks(lease.Generation) || doubt(leaseevent.Doubt, leaseevent.Missing))
 	case lease.Reprieve() == record.RanOut:
 		e.Time, e.Valid = overdueTime(lease, v.Clock)
 		return doubt(leaseevent.Doubt, leaseevent.Overdue)
-	case src.Lacks(lease.Generation) && (v.Level.Coverage || !src.HasLost(v.Clock)):
+	case src.Lacks(lease.Generation):
 		return doubt(leaseevent.Doubt, leaseevent.Missing)
-	case lease.Replaced && v.Level.Coverage:
+	case lease.Replaced:
 		e.Seen = lease.LastTransaction
 		e.Until, _ = binding.Expiry(lease.Valid, lease.LastTransaction)
 		return doubt(leaseevent.Unseen, leaseevent.Deleted)
@@ -126,9 +124,9 @@ func (r *Rules) emitChange(by *source.Reporter, place uint64, duid []byte, old, 
 	if r.Events == nil {
 		return
 	}
-	isOldCopy := r.Level.HeldVersions && e.LastTransaction <= old.LastTransaction // the client may have released the lease since
+	isOldCopy := e.LastTransaction <= old.LastTransaction // the client may have released the lease since
 	confirmed := old.Replaced && !e.Replaced && !isOldCopy || old.Reprieve() == record.RanOut && !e.Reprieved
-	if r.Level.Coverage && confirmed {
+	if confirmed {
 		r.emitWithTimes(leaseevent.Doubt, leaseevent.Settled, 0, duid, old, 0, e.LastTransaction)
 	} else {
 		r.emitSettled(duid, old)

@@ -12,7 +12,7 @@ import (
 
 // A client releases its lease while the agent is away, and the server's file no longer shows that.
 func TestAMissingLeaseIsInDoubtAlone(t *testing.T) {
-	s, log := storetest.NewProving(), leaseevent.New(0)
+	s, log := storetest.NewDriver(), leaseevent.New(0)
 	t0 := s.Now
 	s.State6("x", storetest.Run("a", 1), storetest.Grant6(1, t0), storetest.Grant6(2, t0))
 	s.Looked("x", "a", proof.None)
@@ -23,7 +23,7 @@ func TestAMissingLeaseIsInDoubtAlone(t *testing.T) {
 	inDoubt := func(e leaseevent.Event) bool {
 		return e.Reason == leaseevent.Missing && e.Prefix == storetest.Delegated(1)
 	}
-	if got, _ := log.All.After(leaseevent.Position{}); len(got) != 3 || !inDoubt(got[1]) || got[2].Kind != leaseevent.Proof || got[2].Time != s.Now {
+	if got := storetest.EventsAfter(log, leaseevent.Position{}); len(got) != 3 || !inDoubt(got[1]) || got[2].Kind != leaseevent.Proof || got[2].Time != s.Now {
 		t.Errorf("got %+v, want an interruption, a doubt and a proof", got)
 	}
 	v := s.View()
@@ -34,7 +34,7 @@ func TestAMissingLeaseIsInDoubtAlone(t *testing.T) {
 
 	before := log.All.Newest()
 	s.Send("x", storetest.Run("a", 2).Epoch, storetest.Grant6(1, s.Now))
-	if got, _ := log.All.After(before); len(got) != 2 || got[0].Reason != leaseevent.Settled {
+	if got := storetest.EventsAfter(log, before); len(got) != 2 || got[0].Reason != leaseevent.Settled {
 		t.Errorf("got %+v, want the end of the doubt, and a renewal", got)
 	}
 
@@ -42,13 +42,13 @@ func TestAMissingLeaseIsInDoubtAlone(t *testing.T) {
 	s.State6("x", storetest.Run("a", 3))
 	before = log.All.Newest()
 	s.Looked("x", "a", proof.None)
-	if got, _ := log.All.After(before); len(got) != 1 || got[0].Time != 0 {
+	if got := storetest.EventsAfter(log, before); len(got) != 1 || got[0].Time != 0 {
 		t.Errorf("got %+v, want no proof of a server that has lost everything", got)
 	}
 }
 
 func TestLeaseThatLosesAgainstAPartnersEndIsInDoubt(t *testing.T) {
-	s, log := storetest.NewProving(), leaseevent.New(0)
+	s, log := storetest.NewDriver(), leaseevent.New(0)
 	a, b, first, second := storetest.Run("a", 1), storetest.Run("b", 2), storetest.Grant6(1, s.Now), storetest.Grant6(1, s.Now+2000)
 	second.Binding.DUID = []byte("another")
 	s.State6("x", a)
@@ -65,14 +65,14 @@ func TestLeaseThatLosesAgainstAPartnersEndIsInDoubt(t *testing.T) {
 }
 
 func TestLeaseThatStaysOverdueIsInDoubt(t *testing.T) {
-	s, log := storetest.NewProving(), leaseevent.New(0)
+	s, log := storetest.NewDriver(), leaseevent.New(0)
 	s.State6("x", storetest.Run("a", 1), storetest.Grant6(1, s.Now))
 	s.Now += 25_000
 	s.Looked("x", "a", proof.None, storetest.Delegated(1))
 	s.ReportEvents(log)
 	s.Settle()
 	s.Looked("x", "a", proof.None, storetest.Delegated(1))
-	if got, _ := log.All.After(leaseevent.Position{}); len(got) != 2 || got[0].Reason != leaseevent.Overdue || got[0].Time != s.Now-5000 || got[1].Time != s.Now {
+	if got := storetest.EventsAfter(log, leaseevent.Position{}); len(got) != 2 || got[0].Reason != leaseevent.Overdue || got[0].Time != s.Now-5000 || got[1].Time != s.Now {
 		t.Errorf("got %+v, want a doubt from its expiry on, and a proof", got)
 	}
 }

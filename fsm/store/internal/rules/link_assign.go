@@ -85,7 +85,7 @@ func (r *Rules) moveToItsLink(key record.EntryKey) {
 }
 
 // moveTo moves a lease to the given link. old is a copy of the lease. If the running sweep is about to end the lease, a move could hide it: the
-// sweep may have passed the new link already. The format level decides how this is prevented.
+// sweep may have passed the new link already.
 func (r *Rules) moveTo(home binding.LinkID, key record.EntryKey, old *record.Entry) {
 	if home == record.LinkOf(key.Place) {
 		return
@@ -93,14 +93,8 @@ func (r *Rules) moveTo(home binding.LinkID, key record.EntryKey, old *record.Ent
 	r.Links.Acquire(home)
 	defer r.Links.Release(home)
 	src := r.sources.At(old.Source)
-	switch willEnd := src.Sweeping && src.StateAfterSweep(old.Generation, old.Stamp, old.Valid, old.Replaced) != binding.Active; {
-	case willEnd && r.Level.ResyncsPerSession:
+	if src.Sweeping && src.StateAfterSweep(old.Generation, old.Stamp, old.Valid, old.Replaced) != binding.Active {
 		return // the sweep ends it where it is
-	case willEnd && r.Level.ExpiryIsNoTransaction:
-		r.endSweptEarly(key, old)
-		return
-	case willEnd:
-		src.Swept = record.EntryKey{} // the sweep begins again
 	}
 	r.endMoved(key.Place, key.DUID, old)
 	e, place := *old, r.table.PlaceOn(home, key.DUID)

@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"math"
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -32,15 +31,13 @@ func (r *Rules) removeLink(by *source.Reporter, label string) outcome {
 	return min(r.applyLinkChange(r.Links.RemoveFor(by.Name, by.LinkAgent(), label)), r.applyLinkChange(r.Links.Remove(by.Name, label)))
 }
 
-// applyLinkChange schedules a review if a change of the link table may move leases. Below format level 7 it moves them at once.
+// applyLinkChange schedules a review if a change of the link table may move leases.
 func (r *Rules) applyLinkChange(effect link.Effect) outcome {
 	if effect.None() {
 		return unchanged
 	}
 	r.noteReselection()
-	if !r.Level.BoundedWork {
-		r.moveAtOnce(effect)
-	} else if len(effect.Names)+len(effect.Prefixes)+len(effect.Relays)+len(effect.Pools) > 0 {
+	if len(effect.Names)+len(effect.Prefixes)+len(effect.Relays)+len(effect.Pools) > 0 {
 		r.Links.ReviewAgain()
 		r.relinked = true
 	}
@@ -50,7 +47,7 @@ func (r *Rules) applyLinkChange(effect link.Effect) outcome {
 // noteReselection sets r.Reselected to the current time if a link-address now selects other links. A subscriber that queries by link cannot catch up
 // from an earlier time.
 func (r *Rules) noteReselection() {
-	if r.Links.TakeReselection() && r.Level.Proofs {
+	if r.Links.TakeReselection() {
 		r.Reselected = r.Clock
 	}
 }
@@ -74,7 +71,7 @@ func (r *Rules) Review(limit int) {
 	looked, last := 0, from
 	var misplaced []record.EntryKey
 	more := r.table.Walk(&at, func(place uint64, rec record.Record, e record.Packed) bool {
-		enough := looked >= limit*reviewShare || len(misplaced) >= limit && r.Level.BoundedWork
+		enough := looked >= limit*reviewShare || len(misplaced) >= limit
 		if enough && place != last {
 			return false
 		}
@@ -111,11 +108,7 @@ func (r *Rules) removeLinksAtOnce() {
 	if !r.sources.TakeRetired() {
 		return
 	}
-	if r.Level.Proofs {
-		r.removeLinks(source.RetireLimit)
-	} else {
-		r.removeLinks(math.MaxInt)
-	}
+	r.removeLinks(source.RetireLimit)
 	r.reviewAtOnce()
 }
 

@@ -9,7 +9,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 )
@@ -123,7 +122,7 @@ func (w *world) lists(d *dhcp, whole bool) {
 		}
 	}
 	if whole {
-		w.EndStatement(storetest.Context(w.Store).Index, w.Clock, "kea", d.st.Epoch, 0)
+		w.EndStatement(storetest.Context(w.Store).Index, w.Clock, "kea", d.st.Epoch, store.StatementEnd{})
 	}
 }
 
@@ -192,7 +191,6 @@ func (w *world) check() []int {
 func TestNoCustomerLosesARoute(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		w := &world{Server: storetest.NewServer(t), r: r, pair: rapid.Bool().Draw(r, "pair"), online: leased{}, known: leased{}, epochs: 10}
-		w.SetLevel(rapid.Uint32Range(level.Sessions, level.Bounds).Draw(r, "level"))
 		for i := range rapid.IntRange(1, 2).Draw(r, "servers") {
 			w.servers = append(w.servers, &dhcp{st: store.Statement{Epoch: uint64(i + 1), Agent: string(rune('a' + i)), Memory: uint64(i + 1)},
 				has: leased{}, backup: leased{}, released: map[int]bool{}})

@@ -57,7 +57,7 @@ func (r *Rules) supplyOption82(by *source.Reporter, k *table.Stored, e *record.E
 	next := old
 	l.RelayAgentInfo = info
 	next.Options, next.Preferred, next.Change = l.AppendOptions(nil), e.Option82Time(), r.table.NextChange(k.Place, r.Clock)
-	if r.Level.KeepsNewer && wasListedWithoutAge(by, &old) && isNear(old.LastTransaction, r.Clock, record.AgeSlack) {
+	if wasListedWithoutAge(by, &old) && isNear(old.LastTransaction, r.Clock, record.AgeSlack) {
 		next.LastTransaction = record.ChangeTime(next.Change) // it still has no age
 	}
 	r.emitChange(by, k.Place, k.DUID, &old, &next)

@@ -22,8 +22,8 @@ func (r *Rules) isOverdue(e *record.Entry) bool { return r.lacksProof(e, r.lates
 
 // latestEnd returns up to when a renewal must be ruled out. If the server has lost one, the client could renew again until that ran out.
 func (r *Rules) latestEnd(e *record.Entry) binding.Time {
-	lost := r.sources.At(e.Source).KeepsLostUntil(&r.Level, e.Generation, e.LastTransaction, e.Valid)
-	if !r.Level.FirmDoubt || lost > r.Clock {
+	lost := r.sources.At(e.Source).KeepsLostUntil(e.Generation, e.LastTransaction, e.Valid)
+	if lost > r.Clock {
 		return e.Expiry()
 	}
 	return max(e.Expiry(), lost)
@@ -37,7 +37,7 @@ func (r *Rules) lacksProof(e *record.Entry, t binding.Time) bool {
 		return false
 	case r.sources.MayHaveRenewed(src, e, t):
 		return true
-	case max(r.Clock, e.Expiry()) < src.KeepsLostUntil(&r.Level, e.Generation, e.LastTransaction, e.Valid): // the server may have lost the renewal
+	case max(r.Clock, e.Expiry()) < src.KeepsLostUntil(e.Generation, e.LastTransaction, e.Valid): // the server may have lost the renewal
 		return true
 	}
 	return e.HasOtherClaims() && !r.clientHasLeft(&e.OtherClaims, e) && r.sources.MayHaveRenewed(r.sources.At(e.OtherClaims.Source), e, t)
@@ -52,7 +52,7 @@ func (r *Rules) keepOverdue(key record.EntryKey, old record.Entry) {
 	}
 	if !src.AwaitProofPast(r.latestEnd(&old)) { // the source is complete, so the lease has a reason of its own
 		e.Until = min(e.Until, r.Clock+recheckAfter)
-		if lost := src.KeepsLostUntil(&r.Level, old.Generation, old.LastTransaction, old.Valid); lost > r.Clock {
+		if lost := src.KeepsLostUntil(old.Generation, old.LastTransaction, old.Valid); lost > r.Clock {
 			e.Until = min(e.Until, lost)
 		}
 		inDoubt := e

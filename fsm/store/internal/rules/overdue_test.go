@@ -9,7 +9,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
@@ -19,7 +18,7 @@ import (
 )
 
 func TestALeaseIsOverdueUntilItsSourceIsComplete(t *testing.T) {
-	s, st := storetest.NewProving(), storetest.Run("a", 1)
+	s, st := storetest.NewDriver(), storetest.Run("a", 1)
 	t0 := s.Now
 	s.State6("x", st, storetest.Grant6(1, t0), storetest.Grant6(2, t0), storetest.Grant6(3, t0))
 	s.Send("pushed", ingestv1.CommandEpoch(2), storetest.Grant6(4, t0))
@@ -29,7 +28,7 @@ func TestALeaseIsOverdueUntilItsSourceIsComplete(t *testing.T) {
 		at      binding.Time
 		valid   uint32
 		changed bool
-	}{{19_000, 1, true}, {20_000, 20, true}, {29_000, 20, false}, {34_000, 20, true}} {
+	}{{19_000, 20, true}, {20_000, 20, false}, {29_000, 20, true}, {34_000, 20, false}} { // the patrol extends it before it runs out
 		s.Now = t0 + step.at
 		s.Settle()
 		s.Restart(t)
@@ -65,8 +64,7 @@ func TestALeaseIsOverdueUntilItsSourceIsComplete(t *testing.T) {
 
 // Nodes that start with their clocks two days ahead cannot tell that from a long outage. A later election prolongs nothing.
 func TestGraceTimeBeginsAnewAfterALongOutage(t *testing.T) {
-	s := storetest.NewProving()
-	s.SetLevel(level.Restores)
+	s := storetest.NewDriver()
 	s.State6("x", storetest.Run("a", 1), storetest.Grant6(1, s.Now))
 	s.Looked("x", "a", proof.None)
 	for _, step := range []struct {
@@ -92,7 +90,7 @@ func TestGraceTimeBeginsAnewAfterALongOutage(t *testing.T) {
 func TestNoLeaseInUseEndsByTheClock(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const clients, grace = 6, 60_000
-		stores, st := []*storetest.Driver{storetest.NewProving(), storetest.NewProving()}, storetest.Run("a", 1)
+		stores, st := []*storetest.Driver{storetest.NewDriver(), storetest.NewDriver()}, storetest.Run("a", 1)
 		now, granted, known := stores[0].Now, map[int]binding.Time{}, map[int]binding.Time{}
 		each := func(f func(s *storetest.Driver)) {
 			for _, s := range stores {
@@ -149,7 +147,7 @@ func TestNoLeaseInUseEndsByTheClock(t *testing.T) {
 
 func TestAMissingLeaseStaysForALifetimeAfterALoss(t *testing.T) {
 	for _, lost := range []bool{true, false} {
-		s, again := storetest.NewProving(), storetest.Run("a", 2)
+		s, again := storetest.NewDriver(), storetest.Run("a", 2)
 		s.State6("x", storetest.Run("a", 1), storetest.Grant6(1, s.Now))
 		s.Looked("x", "a", proof.None)
 		s.Now += 60_000
@@ -159,7 +157,7 @@ func TestAMissingLeaseStaysForALifetimeAfterALoss(t *testing.T) {
 			end.DataAge = 5
 		}
 		s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", again)
-		s.EndStatementWith(storetest.Context(s.Store).Index+1, s.Now, "x", again.Epoch, end)
+		s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", again.Epoch, end)
 		back := s.Now
 		for _, after := range []binding.Time{0, 19_000, 20_000} {
 			s.Now = back + after

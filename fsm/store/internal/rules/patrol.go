@@ -144,7 +144,7 @@ func (r *Rules) toggleExtension(key record.EntryKey) {
 // isSuperseded reports whether a newer lease shows that the IPv6 lease e is no longer in use. e must have run out. The newer lease is either another
 // client's prefix that contains e, or a lease of the same client and identity association.
 func (r *Rules) isSuperseded(place uint64, duid []byte, e *record.Entry) (superseded bool) {
-	if !r.Level.Patrol || e.IPv4() {
+	if e.IPv4() {
 		return false
 	}
 	if e.Delegated() {

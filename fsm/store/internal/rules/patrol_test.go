@@ -11,7 +11,7 @@ import (
 )
 
 func TestALeaseIsExtendedBeforeItRunsOut(t *testing.T) {
-	s, _, _ := storetest.NewPair(storetest.Grant6(1, storetest.NewProving().Now))
+	s, _, _ := storetest.NewPair(storetest.Grant6(1, storetest.NewDriver().Now))
 	first, _ := s.Active(1)
 	expect := func(when string, valid uint32, changed bool) {
 		t.Helper()
@@ -50,7 +50,7 @@ func TestAPartnerProvesOnlyTheLeasesThatItHas(t *testing.T) {
 
 func TestAPartnerProvesOnlyWhileThePairIsKnownToWork(t *testing.T) {
 	for last, want := range map[string]uint64{"contact": 0, "deleted": 0, "old contact": 1, "cut before": 1} {
-		lease := storetest.Grant6(1, storetest.NewProving().Now)
+		lease := storetest.Grant6(1, storetest.NewDriver().Now)
 		s, a, _ := storetest.NewPair(lease)
 		s.LookAfter(19_000, "a")
 		r := proof.Record{Source: 1, Agent: "a", Complete: s.Now + 2000, Partner: proof.Updated, Contact: s.Now + 2000}
@@ -85,7 +85,7 @@ func TestAnOverdueLeaseGivesWayToANewerOne(t *testing.T) {
 		{2, 1, "2001:db8:81::/48", 2}, {1, 2, "2001:db8:81::/56", 2},
 	} {
 		for _, after := range []binding.Time{15_000, 25_000} { // before and after the old lease has run out
-			s, _, _ := storetest.NewPair(lease(1, 1, "2001:db8:80:100::/56", storetest.NewProving().Now))
+			s, _, _ := storetest.NewPair(lease(1, 1, "2001:db8:80:100::/56", storetest.NewDriver().Now))
 			s.LookAfter(after)
 			if s.State6("y", storetest.Run("new", 3), lease(c.client, c.iaid, c.prefix, s.Now)); after < 20_000 {
 				s.WantLeases(t, "the old lease has not run out", 2)
@@ -99,7 +99,7 @@ func TestAnOverdueLeaseGivesWayToANewerOne(t *testing.T) {
 }
 
 func TestAnOldSourceHoldsOnlyLeasesThatWereNotRenewedAtTheNew(t *testing.T) {
-	now := storetest.NewProving().Now
+	now := storetest.NewDriver().Now
 	s, _, _ := storetest.NewPair(storetest.Grant6(1, now), storetest.Grant6(2, now))
 	s.State6("y", storetest.Run("new", 3), storetest.Grant6(1, now), storetest.Grant6(2, now))
 	s.Now += 5000

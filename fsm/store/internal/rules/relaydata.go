@@ -21,7 +21,7 @@ func (r *Rules) isKeptOnlyForRelays(e *record.Entry) bool {
 // keepsRelays reports whether the reported lease e inherits the relays of old, the stored entry of the same address and client. IAID and link
 // must be the same.
 func (r *Rules) keepsRelays(duid []byte, e *record.Entry, newLink binding.LinkID, old *record.Entry, oldLink binding.LinkID) bool {
-	if len(e.Chain) > 0 || len(old.Chain) == 0 || !r.Level.KeepsRelays || !sameIA(e, old) {
+	if len(e.Chain) > 0 || len(old.Chain) == 0 || !sameIA(e, old) {
 		return false
 	}
 	sameName := bytes.Equal(e.LinkName, old.LinkName)

@@ -81,15 +81,17 @@ func TestEndThatIsKeptForItsRelaysBlocksNothing(t *testing.T) {
 	s.WantOwners(map[int]string{2: "east"})
 }
 
-// TestClientReturnsInTheSecondOfItsRelease: an agent that has restarted meanwhile reports the new lease. The lease that was released stays ended.
+// TestClientReturnsInTheSecondOfItsRelease: an agent that has restarted meanwhile reports the new lease. An older lease stays ended.
 func TestClientReturnsInTheSecondOfItsRelease(t *testing.T) {
-	for second, want := range map[int]map[int]string{900: nil, 998: nil, 999: nil, 1000: {1: "north"}} {
+	for second, want := range map[int]map[int]string{900: nil, 998: nil, 999: {1: "north"}, 1000: {1: "north"}} {
 		s := storetest.NewSite(t)
 		s.Now += 1000
 		s.List(north, storetest.PrefixOf(1, atSecond(999)))
 		s.Send(north, endOf(storetest.PrefixOf(1, func(b *binding.Binding) { b.LastTransaction = 1_000_200 }), binding.Released))
 		s.List(north2, storetest.PrefixOf(1, atSecond(second)))
-		s.WantOwners(nil) // the other server of a pair has not heard of the release yet
+		if second <= 999 {
+			s.WantOwners(nil) // the other server of a pair has not heard of the release yet
+		}
 		restarted := north
 		restarted.Epoch = 9
 		s.List(restarted, storetest.PrefixOf(1, atSecond(second)))

@@ -3,7 +3,6 @@ package rules
 import (
 	"bytes"
 
-	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
@@ -39,9 +38,7 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 	}
 	by.NoteRepeated(&old, e)
 	granted := e.Valid
-	if r.Level.HeldVersions {
-		r.keepLaterExpiry(by, &old, e)
-	}
+	r.keepLaterExpiry(by, &old, e)
 	if old.Generation != e.Generation || old.Source != e.Source || old.HasOtherClaims() {
 		e.OtherClaims = r.claimsAfterWin(e, &old)
 	}
@@ -66,12 +63,8 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 
 // hasSameTimes reports whether the report e only repeats the times of the stored lease. Relays need not be told of such a report.
 func (r *Rules) hasSameTimes(by *source.Reporter, old, e *record.Entry) bool {
-	slack := binding.Time(record.ClockSlack)
-	if r.Level.KeepsNewer {
-		slack = 2 * record.AgeSlack
-	}
-	runsLonger := r.Level.ResyncsPerSession && e.LastTransaction > old.LastTransaction+slack // cluster time was behind at the first report, and has jumped since
-	if r.Level.HeldVersions && by.IsOfPair() {
+	runsLonger := e.LastTransaction > old.LastTransaction+2*record.AgeSlack // cluster time was behind at the first report, and has jumped since
+	if by.IsOfPair() {
 		runsLonger = e.LastTransaction != old.LastTransaction // see keepLaterExpiry
 	}
 	return old.Stamp == e.Stamp && sameLifetimes(old, e) && !runsLonger && old.Reprieve() != record.Presumed
@@ -82,9 +75,7 @@ func (r *Rules) noteSentAgain(h *table.Handle, duid []byte, old, e *record.Entry
 	if old.Generation == e.Generation && !old.Replaced {
 		return
 	}
-	if r.Level.Coverage {
-		r.emitSettled(duid, old)
-	}
+	r.emitSettled(duid, old)
 	r.table.SetGeneration(h, e.Generation)
 	r.table.ReplaceClaims(h, duid, old, e.OtherClaims)
 }
@@ -106,15 +97,15 @@ func (r *Rules) noteOlderVersion(by *source.Reporter, h *table.Handle, stored *t
 	if hasClaims && r.sources.IsOtherServer(&owner, e) {
 		return // the other server keeps its claim
 	}
-	if heir, _ := r.findHolders(old, e); r.Level.HeldVersions && hasClaims && heir.Source != 0 {
+	if heir, _ := r.findHolders(old, e); hasClaims && heir.Source != 0 {
 		return // noteLoser passes the lease to that server
 	}
-	if r.Level.KeepsNewer && by.IsShared(old.Generation) {
+	if by.IsShared(old.Generation) {
 		return
 	}
 	shared := by.SharedGenerationAfter(old.Generation)
 	r.table.SetGeneration(h, shared)
-	if r.Level.KeepsNewer && old.Replaced { // this report does not confirm the stored version, so the mark stays
+	if old.Replaced { // this report does not confirm the stored version, so the mark stays
 		r.table.MarkReplaced(stored.Key())
 	}
 	if hasClaims {

@@ -15,7 +15,7 @@ func (r *Rules) replaceMissing(by *source.Reporter, home binding.LinkID, duid []
 	if e.IPv4() && !by.IsStillListing() { // a displaced lease is missing, too, but only a contest is left of it
 		r.sources.SettleMovedOn(duid, e, home)
 	}
-	if !r.Level.ResyncsPerSession || e.IAID == 0 { // a feeder that knows no IAIDs sends 0, so e may be of another identity association
+	if e.IAID == 0 { // a feeder that knows no IAIDs sends 0, so e may be of another identity association
 		return
 	}
 	if !by.MayLackLeases() {

@@ -55,7 +55,7 @@ func TestReplacedBeforeTheLossIsKnown(t *testing.T) {
 			s.Tell(1, one, two)
 			s.BeginStatement(storetest.Context(s.Store).Index, s.Clock, "kea", store.Statement{Epoch: 3, Agent: "b", Memory: 20})
 			s.Tell(1, three)
-			s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 1, 0)
+			s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 1, store.StatementEnd{})
 			s.States(forgot)
 		}, "[1@500 2@600 3@900]"},
 		{"a renewal of the same transaction comes late", func(s *storetest.Server) {
@@ -97,7 +97,7 @@ func TestReplacedWithoutRelayData(t *testing.T) {
 			s.BeginStatement(storetest.Context(s.Store).Index, s.Clock, "kea", st)
 			s.Apply(store.Batch{Index: storetest.Context(s.Store).Index + 1, Clock: s.Clock, Source: "kea", Epoch: st.Epoch, Changes: []binding.Change{{Event: binding.Upsert, Binding: binding.Binding{
 				Kind: tc.kind, Prefix: netip.MustParsePrefix(prefix), DUID: []byte("client 1"), IAID: 1, Valid: 7200, Stamp: uint32(500 + 100*i), LastTransaction: binding.Time(500+100*i) * 1000}}}})
-			s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", st.Epoch, 0)
+			s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", st.Epoch, store.StatementEnd{})
 			s.Settle()
 		}
 		if got := s.Sources()[0].Bindings; got != tc.want {
@@ -133,7 +133,7 @@ func TestReplacedInAnyOrder(t *testing.T) {
 			s.Tell(2, l)
 			perhapsRestart()
 		}
-		s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 2, 0)
+		s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 2, store.StatementEnd{})
 		perhapsRestart()
 
 		left := has

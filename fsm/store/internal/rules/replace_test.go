@@ -29,7 +29,7 @@ func TestReplacedAfterALoss(t *testing.T) {
 			a := store.Statement{Epoch: 1, Agent: "a", Memory: 10}
 			s.BeginStatement(storetest.Context(s.Store).Index, s.Clock, "kea", a)
 			s.Tell(1, storetest.Lease{Prefix: 1, Second: 500}, storetest.Lease{Prefix: 2, Second: 500})
-			s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 1, 0)
+			s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 1, store.StatementEnd{})
 			s.Settle()
 			a.Memory = 11
 			s.List(a)
@@ -56,7 +56,7 @@ func TestReplacedOnOneOfTwoLinks(t *testing.T) {
 		a := store.Statement{Epoch: 1, Agent: "a", Memory: 10}
 		s.BeginStatement(storetest.Context(s.Store).Index, s.Clock, "kea", a)
 		s.Tell(1, storetest.Lease{Prefix: 1, Second: 500, Link: tc.first}, storetest.Lease{Prefix: 2, Second: 500, Link: tc.second})
-		s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 1, 0)
+		s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 1, store.StatementEnd{})
 		s.Settle()
 		a.Memory = 11
 		s.List(a)
@@ -78,7 +78,7 @@ func TestAnotherLeaseOfAnUnknownIAID(t *testing.T) {
 		}
 		s.BeginStatement(storetest.Context(s.Store).Index, s.Clock, "kea", store.Statement{Epoch: 1, Agent: "a", Memory: 10})
 		say(1, 500)
-		s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 1, 0)
+		s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 1, store.StatementEnd{})
 		s.List(store.Statement{Epoch: 1, Agent: "a", Memory: 11})
 		if say(2, 900); s.Holds() != want {
 			t.Errorf("IAID %d: %s are there, want %s", iaid, s.Holds(), want)
@@ -96,7 +96,7 @@ func TestOldCopyOfWhatWasReplaced(t *testing.T) {
 		state := func(st store.Statement, leases ...storetest.Lease) {
 			s.BeginStatement(storetest.Context(s.Store).Index, s.Clock, "kea", st)
 			s.Tell(st.Epoch, leases...)
-			s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", st.Epoch, 0)
+			s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", st.Epoch, store.StatementEnd{})
 			s.Settle()
 		}
 		old, now := storetest.Lease{Prefix: 1, Second: 500}, storetest.Lease{Prefix: 3, Second: 900}
@@ -145,7 +145,7 @@ func TestOldCopyOnAnotherLink(t *testing.T) {
 			state := func(epoch uint64, leases ...storetest.Lease) {
 				s.BeginStatement(storetest.Context(s.Store).Index, s.Clock, "kea", store.Statement{Epoch: epoch})
 				s.Tell(epoch, leases...)
-				s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", epoch, 0)
+				s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", epoch, store.StatementEnd{})
 			}
 			state(1, storetest.Lease{Prefix: 1, Second: 500, Link: "2001:db8:5::1"}, storetest.Lease{Prefix: 2, Second: 600})
 			state(2, storetest.Lease{Prefix: 1, Second: 400, Link: before}, storetest.Lease{Prefix: 2, Second: 600})

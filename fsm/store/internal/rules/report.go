@@ -140,7 +140,7 @@ func (r *Rules) beginLease(by *source.Reporter, place uint64, duid []byte, e *re
 // stamp; otherwise it gets a new one. The stamp is needed to distinguish a renewal from a repeated report.
 func (r *Rules) inferStamp(e *record.Entry, storedTime binding.Time, storedStamp uint32) {
 	switch {
-	case e.Stamp != 0 || !r.Level.ResyncsPerSession:
+	case e.Stamp != 0:
 	case isNear(e.LastTransaction, storedTime, record.AgeSlack):
 		e.Stamp = storedStamp
 	default:

@@ -59,9 +59,5 @@ func (r *Rules) ApplyForget(name string, what source.Forget) {
 // reserve.
 func (r *Rules) freeGenerations(src *source.Source, spare int) bool {
 	r.sources.DropEmptyResyncs(src)
-	if !r.Level.BoundedWork {
-		r.mergeAtOnce(src)
-		return true
-	}
 	return r.sources.MakeRoom(src, spare)
 }

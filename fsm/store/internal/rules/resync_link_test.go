@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 )
@@ -19,7 +18,7 @@ func TestLinksOfStatementsThatOverlap(t *testing.T) {
 		s.BeginStatement(storetest.Context(s.Store).Index, s.Clock, "kea", st)
 	}
 	end := func(s *storetest.Server, st store.Statement) {
-		s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", st.Epoch, 0)
+		s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", st.Epoch, store.StatementEnd{})
 	}
 	for name, tc := range map[string]struct {
 		steps func(*storetest.Server)
@@ -51,7 +50,6 @@ func TestLinksOfStatementsThatOverlap(t *testing.T) {
 // TestForgottenSourceMovesNothing: the leases of a source end where they are, although its links go first. Subscribers are told of each once.
 func TestForgottenSourceMovesNothing(t *testing.T) {
 	s := storetest.NewServer(t)
-	s.SetLevel(level.Sessions)
 	pool := netip.MustParsePrefix("2001:db8::/32")
 	s.Apply(store.Batch{Index: 1, Clock: s.Clock, Source: "kea", Epoch: 1, Changes: []binding.Change{{Event: binding.DefineLink,
 		Link: &binding.Link{Label: "a", Prefixes: []netip.Prefix{netip.MustParsePrefix("2001:db8:ffff::/64")}, Pools: []netip.Prefix{pool}}}}})
@@ -70,7 +68,6 @@ func TestForgottenSourceMovesNothing(t *testing.T) {
 // not lack it.
 func TestCompleteListOfMovedLeases(t *testing.T) {
 	s := storetest.NewServer(t)
-	s.SetLevel(level.Sessions)
 	define := func(epoch uint64, pool string) {
 		s.Clock++
 		s.Apply(store.Batch{Index: uint64(s.Clock), Clock: s.Clock, Source: "kea", Epoch: epoch, Changes: []binding.Change{{Event: binding.DefineLink, Link: &binding.Link{Label: "a",
@@ -86,7 +83,7 @@ func TestCompleteListOfMovedLeases(t *testing.T) {
 		t.Fatal("the changed link moved nothing")
 	}
 	s.Say(2, [2]int{1, 490}, [2]int{2, 500})
-	s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 2, 0)
+	s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 2, store.StatementEnd{})
 	if got := s.Settle(); got != "[1 2]" {
 		t.Errorf("%s are there", got)
 	}

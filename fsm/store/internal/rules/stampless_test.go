@@ -44,7 +44,7 @@ func TestMissingWithoutStamps(t *testing.T) {
 				Kind: binding.PD, Prefix: storetest.Delegated(n), DUID: fmt.Append(nil, "client ", n), Valid: 7200, LastTransaction: second * 1000}})
 		}
 		s.Apply(b)
-		s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "script", 1, 0)
+		s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "script", 1, store.StatementEnd{})
 	}
 	list(500, 1, 2)
 	s.Settle()
@@ -73,11 +73,11 @@ func TestLeaseAgainSoonAfterItsRelease(t *testing.T) {
 	}
 	begin(1)
 	tell(1, 10_000, binding.Upsert)
-	s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "script", 1, 0)
+	s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "script", 1, store.StatementEnd{})
 	tell(1, 10_100, binding.End)
 	begin(2)
 	tell(2, 10_103, binding.Upsert)
-	s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "script", 2, 0)
+	s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "script", 2, store.StatementEnd{})
 	if got := s.Settle(); got != "[1]" {
 		t.Errorf("%v are there, want the lease in force", got)
 	}

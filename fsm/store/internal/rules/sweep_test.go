@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 )
@@ -72,7 +71,6 @@ func TestLeaseThatAClockHasEnded(t *testing.T) {
 	} {
 		for ahead, want := range map[uint32]uint64{0: 0, 3600: 1} {
 			s, a, b := storetest.NewPair()
-			s.SetLevel(level.Versions)
 			s.LookAfter(10_000, "a")
 			lease := storetest.Grant6(1, s.Now)
 			lease.Binding.Valid = 600
@@ -84,7 +82,7 @@ func TestLeaseThatAClockHasEnded(t *testing.T) {
 			}
 			for _, clock := range []uint32{ahead, 0} {
 				s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", b)
-				s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", b.Epoch, uint32(s.Now/1000)+clock)
+				s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", b.Epoch, store.StatementEnd{Now: uint32(s.Now/1000) + clock})
 				s.LookAfter(30_000, "a", "b")
 				s.Restart(t)
 				b.Memory = tc.laterMemory
@@ -103,15 +101,14 @@ func TestLeaseThatAClockHasEnded(t *testing.T) {
 // TestReportedLossOfADHCPv6Server: the client may have renewed its lease while the server did not write its file.
 func TestReportedLossOfADHCPv6Server(t *testing.T) {
 	for lost, want := range map[bool]uint64{false: 0, true: 2} {
-		s, a := storetest.NewProving(), storetest.Run("a", 1)
-		s.SetLevel(level.Versions)
+		s, a := storetest.NewDriver(), storetest.Run("a", 1)
 		s.State6("x", a, storetest.Grant6(1, s.Now))
 		s.LookAfter(0, "a")
 		s.LookAfter(60_000)
 		listed := storetest.Grant6(2, s.Now-15_000) // the file has an old version of it
 		s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", a)
 		s.Send("x", a.Epoch, listed)
-		s.EndStatementWith(storetest.Context(s.Store).Index+1, s.Now, "x", a.Epoch, store.StatementEnd{Lost: lost})
+		s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", a.Epoch, store.StatementEnd{Lost: lost})
 		s.LookAfter(15_000, "a")
 		s.WantLeases(t, fmt.Sprint("within a lifetime, lost ", lost), want)
 		s.LookAfter(15_000, "a")
@@ -131,8 +128,7 @@ func TestLeasesMissingAfterTheAgentsRestart(t *testing.T) {
 		{"no lease is unchanged", nil, []int{1}, 5},
 		{"and only two are missing", nil, []int{1, 2, 3}, 3},
 	} {
-		s, a := storetest.NewProving(), storetest.Run("a", 1)
-		s.SetLevel(level.Versions)
+		s, a := storetest.NewDriver(), storetest.Run("a", 1)
 		grant := func(at binding.Time, clients ...int) (leases []binding.Change) {
 			for _, n := range clients {
 				leases = append(leases, storetest.Grant6(n, at))
@@ -147,7 +143,7 @@ func TestLeasesMissingAfterTheAgentsRestart(t *testing.T) {
 		s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", a)
 		s.Send("x", a.Epoch, append(grant(began, tc.unchanged...), grant(s.Now, tc.renewed...)...)...)
 		s.Restart(t)
-		s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", a.Epoch, uint32(s.Now/1000))
+		s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", a.Epoch, store.StatementEnd{Now: uint32(s.Now / 1000)})
 		s.Settle()
 		s.WantLeases(t, tc.name, tc.want)
 	}

@@ -23,22 +23,17 @@ func (r *Rules) Tick(limit int) (c Counts, more bool) {
 		if src.Sweeping && left > 0 {
 			left -= r.sweep(src, left, &c)
 		}
-		if r.Level.Proofs && left > 0 {
+		if left > 0 {
 			left -= r.reviewOverdue(src, left, &c)
 		}
-		if r.Level.Coverage {
-			r.sources.ReviewCoverage(src, src.Proof.Pushed) // no look comes for a pushed list, nor while all agents are away
-		}
+		r.sources.ReviewCoverage(src, src.Proof.Pushed) // no look comes for a pushed list, nor while all agents are away
 	}
-	if r.Level.Patrol && left > 0 {
+	if left > 0 {
 		r.patrolLeases(left, &c)
-	}
-	if r.Level.BoundedWork { // only the review moves leases, so it gets a budget that sweeps cannot use up
-		left = min(limit, reviewLimit)
 	}
 	r.removeLinks(min(limit*reviewShare, source.RetireLimit))
 	r.relinked = false
-	r.Review(left)
+	r.Review(min(limit, reviewLimit)) // only the review moves leases, so it has a budget that sweeps cannot use up
 	r.pruneDeletions()
 	return c, r.hasWork(horizon)
 }

@@ -80,7 +80,7 @@ func TestMaintainLooksAtALittleAtATime(t *testing.T) {
 	}
 	s.BeginStatement(storetest.Context(s.Store).Index, s.Clock, "kea", store.Statement{Epoch: 1, Agent: "a"})
 	s.Say(1, list...)
-	s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 1, 0)
+	s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 1, store.StatementEnd{})
 	calls := 1
 	for _, more := s.Maintain(storetest.Context(s.Store).Index, s.Clock, limit); more; calls++ {
 		_, more = s.Maintain(storetest.Context(s.Store).Index, s.Clock, limit)

@@ -27,7 +27,7 @@ func TestClusterTimeStepsForward(t *testing.T) {
 				t.Errorf("%+v when the lease is listed after the step, want a change", got)
 			}
 			for i := range binding.Time(5) {
-				if got := s.ListAged(then, 60_000-i*5000); got.Unchanged != 1 {
+				if got := s.ListAged(then, 60_000-i*2000); got.Unchanged != 1 {
 					t.Errorf("%+v when it is listed again, want no change", got)
 				}
 			}

@@ -210,21 +210,21 @@ func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, hol
 		return holds || (sameClient && e.Valid > old.Valid)
 	case isLater && sameClient && isAtSamePort(old, e):
 		return true
-	case r.Level.KeepsNewer && isLater && hasTrueStamp(e) && r.hasFutureStamp(old) && (!e.IPv4() || hasOwnOption82(e)):
+	case isLater && hasTrueStamp(e) && r.hasFutureStamp(old) && (!e.IPv4() || hasOwnOption82(e)):
 		return true
-	case r.Level.KeepsNewer && order.isNewer() && r.followsBySameClock(old, e):
+	case order.isNewer() && r.followsBySameClock(old, e):
 		return true
-	case r.Level.KeepsNewer && holds && order.byAge > record.ExpiryRounding && hasTrueStamp(e) && wasStoredBeforeStamp(old):
+	case holds && order.byAge > record.ExpiryRounding && hasTrueStamp(e) && wasStoredBeforeStamp(old):
 		return true
-	case r.Level.KeepsNewer && isLater && (old.Expiry() <= r.Clock || r.isAbandoned(old, holder)) && !r.lacksAge(by, e):
+	case isLater && (old.Expiry() <= r.Clock || r.isAbandoned(old, holder)) && !r.lacksAge(by, e):
 		return true
-	case r.Level.KeepsNewer && ((order.byStamp > 0 && hasTrueStamp(e) && old.Replaced) || followsLeaseWithoutAge(by, old, e)):
+	case order.byStamp > 0 && hasTrueStamp(e) && old.Replaced, followsLeaseWithoutAge(by, old, e):
 		return true
-	case r.Level.KeepsNewer && order.isEarlier() && order.byStamp > 0 && old.Replaced:
+	case order.isEarlier() && order.byStamp > 0 && old.Replaced:
 		return true
-	case r.Level.KeepsNewer && order.isEarlier() && order.byStamp > 0 && hasTrueStamp(old) && isUnclaimed(old, e) && r.trustsStamp(e, holds):
+	case order.isEarlier() && order.byStamp > 0 && hasTrueStamp(old) && isUnclaimed(old, e) && r.trustsStamp(e, holds):
 		return true
-	case r.Level.KeepsNewer && !holds && order.isEarlier():
+	case !holds && order.isEarlier():
 	case !by.IsStillListing():
 		return true
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 	"github.com/leasehold/leasehold/internal/proof"
@@ -258,7 +259,7 @@ func TestNextClientDuringAListWithoutAges(t *testing.T) {
 		s.runs[0] = storetest.Run(servers[0].Agent, 10)
 		s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", s.runs[0])
 		if s.send(0, s.report(first, -86400)); hasEnded {
-			s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", s.runs[0].Epoch, 0)
+			s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", s.runs[0].Epoch, store.StatementEnd{})
 		}
 		s.play(1, seen, next, 0, 0)
 		if _, isStored := s.stored(next); !isStored {

@@ -59,7 +59,7 @@ func (r *Rules) findEndOf(duid []byte, e, old *record.Entry, sameClient bool, be
 // isAtFormerPort reports whether e is a late copy of a lease whose client has moved since, before the stored end. Such a copy must not outlive a
 // deletion, as other copies do.
 func (r *Rules) isAtFormerPort(duid []byte, end, e *record.Entry) bool {
-	if !r.Level.KeepsNewer || !end.Ended() || end.Source != e.Source || !sameIA(end, e) || !compareVersions(e, end).isOlder() {
+	if !end.Ended() || end.Source != e.Source || !sameIA(end, e) || !compareVersions(e, end).isOlder() {
 		return false
 	}
 	_, _, hasMoved := r.findEndOf(duid, e, end, true, e.LastTransaction)
@@ -84,7 +84,7 @@ func (r *Rules) precedesDeletedLease(by *source.Reporter, duid []byte, end, e *r
 // client may still use the address.
 func (r *Rules) isFetchedLoser(by *source.Reporter, duid []byte, old, e *record.Entry) bool {
 	reporter := r.sources.RunningAgent(e.Source, e.Generation)
-	if !r.Level.KeepsNewer || reporter == nil || !reporter.HasBeenApartSince(e.LastTransaction) || e.Expiry() <= r.Clock {
+	if reporter == nil || !reporter.HasBeenApartSince(e.LastTransaction) || e.Expiry() <= r.Clock {
 		return false
 	}
 	if other, _ := r.findHolders(old, e); other.Source != 0 || (!old.Ended() && by.Lacks(old.Generation)) {
@@ -113,7 +113,7 @@ func (r *Rules) outlivesWinner(by *source.Reporter, duid []byte, end, e *record.
 // isGivenBackCopy reports whether a server has released or deleted the version e, which looks a little newer than another client's stored
 // lease. Then a clock that is behind has dated the stored lease, and e comes from a server that has missed the end.
 func (r *Rules) isGivenBackCopy(duid []byte, old, e *record.Entry) bool {
-	if order := compareVersions(e, old); !r.Level.KeepsNewer || !order.isNewer() || order.byAge >= largestPairSkew || !r.isInUse(old) {
+	if order := compareVersions(e, old); !order.isNewer() || order.byAge >= largestPairSkew || !r.isInUse(old) {
 		return false
 	}
 	return r.hasStoredEnd(duid, e, func(end record.Packed) bool { return end.Stamp() == e.Stamp && mayBeRelease(end) })
@@ -163,12 +163,12 @@ func leaseFollowsEnd(by *source.Reporter, end, e *record.Entry, sameClient bool)
 // endWinsByOrder reports whether a server's end needs no comparison of times. That is so if it has reported the stored version before, or an
 // older one while no server has the stored one: Kea dates a deletion like the version that it had.
 func (r *Rules) endWinsByOrder(by *source.Reporter, old *record.Entry) bool {
-	mayBeRepeated := by.IsStillListing() && !(r.Level.KeepsNewer && hasListedOlderVersion(by, old)) // a resync repeats old ends
-	if !r.Level.HeldVersions || old.Source != by.Number || mayBeRepeated {
+	mayBeRepeated := by.IsStillListing() && !hasListedOlderVersion(by, old) // a resync repeats old ends
+	if old.Source != by.Number || mayBeRepeated {
 		return false
 	}
 	other, holds := r.findHolders(old, &record.Entry{Source: by.Number, Generation: by.Generation})
-	if holds || other.Source != 0 || !r.Level.KeepsNewer {
+	if holds || other.Source != 0 {
 		return holds
 	}
 	reporter := r.sources.RunningAgent(by.Number, by.Generation)

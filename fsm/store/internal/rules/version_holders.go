@@ -38,7 +38,7 @@ func (r *Rules) isHeldOnlyByPartner(old, report *record.Entry) bool {
 
 // noteInherited is called when the lease e has passed to the server with the claim heir. That server may have another version, or none.
 func (r *Rules) noteInherited(e *record.Entry, heir record.Claim, isPresumed bool) {
-	if own := e.OwnerClaim(); r.Level.HeldVersions && (isPresumed || heir.Expiry() != own.Expiry()) {
+	if own := e.OwnerClaim(); isPresumed || heir.Expiry() != own.Expiry() {
 		heir.SetHolds(&own, false)
 		e.OtherClaims.Add(heir, e.Source)
 	}
@@ -47,9 +47,6 @@ func (r *Rules) noteInherited(e *record.Entry, heir record.Claim, isPresumed boo
 // markHolders returns the claims, with the expiries that say whose servers hold the version of the lease owner. The result is valid until the next
 // call.
 func (r *Rules) markHolders(claims record.Claim, owner *record.Entry, holds func(record.Claim) bool) record.Claim {
-	if !r.Level.HeldVersions {
-		return claims
-	}
 	own, marked := owner.OwnerClaim(), record.Claim{Further: r.marked[:0]}
 	for x := range claims.All {
 		if x.Source == owner.Source {
@@ -98,7 +95,7 @@ func (r *Rules) passToOtherHolder(key record.EntryKey, stored, loser *record.Ent
 // disown is called when the owner of the stored lease has overwritten it with old data. Its next resync lacks the lease, and must not end it.
 func (r *Rules) disown(by *source.Reporter, stored *table.Stored) {
 	old := &stored.Entry
-	if !r.Level.KeepsNewer || old.Source != by.Number || by.IsOfOtherServer(old) || old.IsInherited() {
+	if old.Source != by.Number || by.IsOfOtherServer(old) || old.IsInherited() {
 		return
 	}
 	if heir, _ := r.findHolders(old, old); heir.Source == 0 { // otherwise noteLoser passes the lease on

@@ -116,23 +116,23 @@ func (r *Rules) keepLaterExpiry(by *source.Reporter, old, e *record.Entry) {
 	isOlder, isEarlier := order.byAge < 0, order.isEarlier()
 	switch {
 	case old.Source != e.Source || !by.IsOfPair():
-	case r.Level.KeepsNewer && e.IPv4() && isReadBehind(old) && followsLeaseWithoutAge(by, old, e):
+	case e.IPv4() && isReadBehind(old) && followsLeaseWithoutAge(by, old, e):
 		// Only e has a real time. The time of an IPv6 lease must not go back, because a router would ignore the change.
 		extendToExpiry(e, old)
 	case !sameGrant(old, e): // as with dhcpd's copy of its partner's lease, which is a second longer
 		if isOlder && e.Expiry() < old.Expiry() {
 			e.LastTransaction += min(old.LastTransaction-e.LastTransaction, old.Expiry()-e.Expiry())
 		}
-		if r.Level.KeepsNewer && isEarlier && e.Expiry() < old.Expiry() {
+		if isEarlier && e.Expiry() < old.Expiry() {
 			e.Valid = old.Valid
 		}
 		isInFutureOfReader := e.LastTransaction >= r.Clock && !hasTrueStamp(e)
 		mayBeOlder := r.lacksAge(by, e) || isInFutureOfReader || (order.byStamp < 0 && order.byAge > record.ExpiryRounding)
 		wasExtended := order.byStamp == 0 && by.IsShared(old.Generation) // a resync repeats the version that has got a later expiry here
-		if r.Level.KeepsNewer && (mayBeOlder || wasExtended) {
+		if mayBeOlder || wasExtended {
 			extendToExpiry(e, old)
 		}
-	case r.Level.KeepsNewer && e.Stamp == old.Stamp && (r.lacksAge(by, e) || r.isWrittenAgain(by, e)): // an old lease would look newer than its successor
+	case e.Stamp == old.Stamp && (r.lacksAge(by, e) || r.isWrittenAgain(by, e)): // an old lease would look newer than its successor
 		e.LastTransaction = old.LastTransaction
 	case isOlder || e.Stamp == old.Stamp && e.LastTransaction < old.LastTransaction+record.ExpiryRounding:
 		e.LastTransaction = old.LastTransaction

@@ -11,22 +11,14 @@ import (
 // A source has room for a fixed number of agents. Nothing waits for an agent that is forgotten, so the leases of its server would be called
 // free. Therefore a full source refuses a new agent, unless a known one does not count.
 
-// MaxAgents returns how many agents a source has room for at the active format level.
-func (s *Set) MaxAgents() int {
-	if s.Level.ManyServers {
-		return record.MaxAgents
-	}
-	return 16
-}
-
-// HasRoomFor reports whether the source can take the feeder that begins a resync. Below format level 12 it always can.
+// HasRoomFor reports whether the source can take the feeder that begins a resync.
 func (s *Set) HasRoomFor(src *Source, begin *ResyncBegin) bool {
 	changesName := isAgentEpoch(begin.Epoch) && len(src.Proof.formerNames(begin.Agent, begin.Host)) == 1
 	return begin.isOfCommand() || changesName || !s.needsRoom(src, begin.Agent) || len(s.spareAgents(src)) > 0
 }
 
 func (s *Set) needsRoom(src *Source, name string) bool {
-	return len(src.Proof.agents) >= s.MaxAgents() && src.Proof.agent(name) == nil
+	return len(src.Proof.agents) >= record.MaxAgents && src.Proof.agent(name) == nil
 }
 
 // makeRoomForAgent forgets the spare agent with the oldest proof, if the name is new and the source is full. It reports whether there is room.
@@ -43,7 +35,7 @@ func (s *Set) makeRoomForAgent(src *Source, name string) bool {
 }
 
 // spareAgents returns the agents that may be forgotten for a new one. These are programs that no answer waits for, and absent agents whose
-// database another agent reads. Both may get a new name with each container. Below format level 12, all agents are spare.
+// database another agent reads. Both may get a new name with each container.
 func (s *Set) spareAgents(src *Source) (spare []Agent) {
 	c := &src.Proof
 	for _, a := range c.agents {
@@ -51,23 +43,23 @@ func (s *Set) spareAgents(src *Source) (spare []Agent) {
 			return b.Complete > a.Complete+MarkAfter && a.ReadsDataOf(&b) && a.coveredBy(b.Partner, b.Database)
 		}
 		counts := a.Runs || src.Family == binding.IPv4 && (a.linked || c.awaited(&a))
-		if !s.Level.ManyServers || !counts || a.Complete > 0 && slices.ContainsFunc(c.agents, readsItsData) {
+		if !counts || a.Complete > 0 && slices.ContainsFunc(c.agents, readsItsData) {
 			spare = append(spare, a)
 		}
 	}
 	return spare
 }
 
-// IsCurrentEpoch reports whether the session with this epoch has made the newest resync of a known agent. Below format level 12 it is false.
+// IsCurrentEpoch reports whether the session with this epoch has made the newest resync of a known agent.
 func (s *Set) IsCurrentEpoch(src *Source, epoch uint64) bool {
 	st := src.newestResync(epoch)
 	return st != nil && s.isCurrentResync(src, st)
 }
 
 // isCurrentResync reports whether st is the newest resync of a known agent. Only that resync tells who sends the agent's leases, so no limit
-// drops it. Below format level 12 it is false.
+// drops it.
 func (s *Set) isCurrentResync(src *Source, st *resync) bool {
-	if !s.Level.ManyServers || src.Proof.agent(st.Agent) == nil {
+	if src.Proof.agent(st.Agent) == nil {
 		return false
 	}
 	newest := st

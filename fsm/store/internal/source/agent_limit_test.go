@@ -13,7 +13,7 @@ import (
 
 // newFullSource returns a source with as many agents as it can take. Each has sent the given changes.
 func newFullSource(changes ...binding.Change) (s *storetest.Driver, runs []store.Statement) {
-	s = storetest.NewProving()
+	s = storetest.NewDriver()
 	s.SetLevel(level.Max)
 	for n := range uint64(store.MaxAgents) {
 		runs = append(runs, storetest.Run(fmt.Sprintf("server%02d", n), n+1))
@@ -61,7 +61,7 @@ func TestOldContainersOfADatabaseMakeRoom(t *testing.T) {
 }
 
 func TestEachServerKeepsItsClaim(t *testing.T) {
-	lease := storetest.Host4(storetest.PairAddress, 1, storetest.NewProving().Now-60_000)
+	lease := storetest.Host4(storetest.PairAddress, 1, storetest.NewDriver().Now-60_000)
 	s, runs := newFullSource(storetest.PairPool(), lease)
 	s.Restart(t)
 	for _, run := range runs {

@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// An agent has the name of its server if that has one (from format level 11 on), and otherwise that of its host. This file follows an agent
+// An agent has the name of its server if that has one, and otherwise that of its host. This file follows an agent
 // that gets another name, so that the store does not wait for the old one.
 
 // greetAgent records the agent that begins a resync, and finds out whether it had another name before. host is ResyncBegin.Host.
@@ -16,7 +16,7 @@ func (s *Set) greetAgent(src *Source, name, host string) {
 	former := c.formerNames(name, host)
 	if known := c.agent(name); host != "" && (known == nil || known.host == "") {
 		newHost := known == nil && (len(former) != 1 || former[0].Complete == 0)
-		for _, old := range c.agents { // a host without leases may be long gone: up to format level 10 its partner's proof hid that
+		for _, old := range c.agents { // a host without leases may be long gone
 			if old.host == "" && (newHost || !src.hasLeasesOf(old.Agent)) {
 				c.edit(old.Agent).renamed = true
 			}
@@ -25,7 +25,7 @@ func (s *Set) greetAgent(src *Source, name, host string) {
 	if len(former) == 1 {
 		s.renameAgent(src, former[0], name)
 	}
-	if s.Level.SignsPerServer && host != "" && c.agent(name) == nil { // the server may have got another name: see replaceAgents
+	if host != "" && c.agent(name) == nil { // the server may have got another name: see replaceAgents
 		for _, old := range c.agents {
 			if old.host == host {
 				c.edit(old.Agent).renamed = true
@@ -72,15 +72,15 @@ func (s *Set) renameAgent(src *Source, old Agent, name string) {
 	s.contests.removeIf(func(x contest) bool { return x.source == src.Number && x.agent == old.Agent })
 }
 
-// mayReplace notes that a new agent may be a known one (old) under another name, for example in a new container. With comparesHosts, a named
+// mayReplace notes that a new agent may be a known one (old) under another name, for example in a new container. A named
 // server of a pair is left out, because greetAgent finds its new name by its host.
-func (c *completeness) mayReplace(agent, old string, comparesHosts bool) {
+func (c *completeness) mayReplace(agent, old string) {
 	a, b := c.agent(agent), c.agent(old)
 	isNew := a != nil && a.Complete == 0
 	if !isNew || b == nil || a == b || b.renamed {
 		return
 	}
-	if namedInPair := b.host != "" && b.Partner != proof.None; !comparesHosts || !namedInPair {
+	if namedInPair := b.host != "" && b.Partner != proof.None; !namedInPair {
 		c.edit(old).renamed = true
 	}
 }
@@ -99,18 +99,16 @@ func (s *Set) replaceAgents(src *Source, r *proof.Record) {
 			src.Proof.edit(old.Agent).renamed = false
 		default:
 			s.forgetAgent(src, old.Agent, false)
-			if s.Level.ClaimsPerServer {
-				src.markMissing(old.Agent)
-			}
+			src.markMissing(old.Agent)
 		}
 	}
 }
 
-// dropUnnamed forgets an agent that has no name and has never looked, when one with a name looks. A resync has no name if the leader proposed it
-// just before it raised the format level, as in the first second of a new cluster. The looks of that agent come under its real name. DHCPv4 has
+// dropUnnamed forgets an agent that has no name and has never looked, when one with a name looks. A resync has no name if it is from
+// below format level 6. The looks of that agent come under its real name. DHCPv4 has
 // no such resyncs, and its negative answers must wait for every agent.
 func (s *Set) dropUnnamed(src *Source, r *proof.Record) {
-	if a := src.Proof.agent(""); s.Level.DropsUnnamed && a != nil && a.Complete == 0 && r.Agent != "" && src.Family != binding.IPv4 {
+	if a := src.Proof.agent(""); a != nil && a.Complete == 0 && r.Agent != "" && src.Family != binding.IPv4 {
 		src.Proof.remove("")
 	}
 }

@@ -4,14 +4,12 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
 func TestANewNameConcernsOnlyItsHost(t *testing.T) {
-	s := storetest.NewProving()
-	s.SetLevel(level.Outages)
+	s := storetest.NewDriver()
 	for i, host := range []string{"east", "west", "east"} {
 		run := storetest.Run(fmt.Sprint("server", i), uint64(i+1))
 		run.Host = host
@@ -29,8 +27,7 @@ func TestAResyncWithoutANameLeavesNoAgent(t *testing.T) {
 		agents      int
 	}{"proposed at an older level": {agents: 1}, "the agent has no name": {looks: true, agents: 2}, "DHCPv4": {ipv4: true, agents: 2}} {
 		t.Run(name, func(t *testing.T) {
-			s := storetest.NewProving()
-			s.SetLevel(level.Pairs)
+			s := storetest.NewDriver()
 			if tc.ipv4 {
 				s.State("x", storetest.Run("", 1), storetest.PairPool())
 			} else {
@@ -39,10 +36,6 @@ func TestAResyncWithoutANameLeavesNoAgent(t *testing.T) {
 			if tc.looks {
 				s.Looked("x", "", proof.None)
 			}
-			if s.Looked("x", "a", proof.None); len(s.Status("x").Agents) != 2 {
-				t.Fatalf("level 11 must stay as it was released, but has the agents %+v", s.Status("x").Agents)
-			}
-			s.SetLevel(level.Outages)
 			s.Restart(t)
 			s.Now += 1000
 			s.Looked("x", "a", proof.None)

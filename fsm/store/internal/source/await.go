@@ -16,7 +16,7 @@ func (s *Set) Await(since binding.Time, sources []uint16) {
 		c := &src.Proof
 		c.awaitedSince = listed[src.Number]
 		// The grace time may have passed only because the nodes have started with wrong clocks.
-		if s.Level.KeepsNewer && s.Grace > 0 && c.expected() && c.awaitedSince >= max(c.complete, c.graceBegan)+s.Grace {
+		if s.Grace > 0 && c.expected() && c.awaitedSince >= max(c.complete, c.graceBegan)+s.Grace {
 			c.graceBegan = c.awaitedSince
 		}
 	}

@@ -27,12 +27,9 @@ func (src *Source) singleAgentOf(gen uint8) string {
 	return ""
 }
 
-// RunningAgent returns the agent that has sent a generation of a source. It returns nil below format level 11. It also returns nil for other
+// RunningAgent returns the agent that has sent a generation of a source. It returns nil for other
 // kinds of feeder, because they might never withdraw a claim.
 func (s *Set) RunningAgent(source uint16, gen uint8) *Agent {
-	if !s.Level.ClaimsPerServer {
-		return nil
-	}
 	return s.At(source).runningAgent(gen)
 }
 
@@ -58,7 +55,7 @@ func (s *Set) IsOtherServer(x *record.Claim, e *record.Entry) bool {
 // latestExpiry returns until when the claim x to the lease e counts. Claim.SetHolds may have taken a second from it, and an IPv4 address must
 // not be free in that second.
 func (s *Set) latestExpiry(x *record.Claim, e *record.Entry) binding.Time {
-	if !s.Level.KeepsNewer || !e.IPv4() || x.Expiry() == record.Never {
+	if !e.IPv4() || x.Expiry() == record.Never {
 		return x.Expiry()
 	}
 	return x.Expiry() + 1000
@@ -142,7 +139,7 @@ func (s *Set) PresumePartner(e *record.Entry, deleter *Agent, dated binding.Time
 // GrantedAlone reports whether the agent's server, as of its last look, had lost its partner before the transaction e. The partner then lacks it.
 func (s *Set) GrantedAlone(a *Agent, e *record.Entry) bool {
 	isCutOff := a.Partner == proof.Apart || a.Partner == proof.Down
-	return s.Level.SignsPerServer && a.hadUpdates && isCutOff && e.LastTransaction > a.contactLost
+	return a.hadUpdates && isCutOff && e.LastTransaction > a.contactLost
 }
 
 // shortestMeeting is the least time in which a partner starts, synchronizes and fails again, and the other server restarts after that.
@@ -158,7 +155,7 @@ func (src *Source) wasLongDown(agent string) bool {
 
 // awaitsWordOnContact reports whether a pair may have met since the agent's last look. After an outage, deletions come before the next look.
 func (s *Set) awaitsWordOnContact(src *Source, a *Agent) bool {
-	return s.Level.KeepsNewer && s.Grace > 0 && len(src.Proof.agents) == 2 && !a.Polls && a.Complete.Add(VouchFor) < s.Clock
+	return s.Grace > 0 && len(src.Proof.agents) == 2 && !a.Polls && a.Complete.Add(VouchFor) < s.Clock
 }
 
 // HasMissed reports whether the absent server that is presumed to have the lease e has never got it, as its partner's newest look shows.
@@ -166,7 +163,7 @@ func (s *Set) HasMissed(presumed *Agent, e *record.Entry) bool {
 	src := s.At(e.Source)
 	showsIt := func(a Agent) bool { return a.Complete.Add(VouchFor) >= s.Clock && s.GrantedAlone(&a, e) }
 	isAbsent := presumed.Complete.Add(VouchFor) < s.Clock
-	return s.Level.KeepsNewer && isAbsent && len(src.Proof.agents) == 2 && slices.ContainsFunc(src.Proof.agents, showsIt)
+	return isAbsent && len(src.Proof.agents) == 2 && slices.ContainsFunc(src.Proof.agents, showsIt)
 }
 
 // FindEnder returns the agent that has reported an end. It returns nil if that is unknown, or reads the same data as the agent except, which
@@ -186,7 +183,7 @@ func (s *Set) FindEnder(end *record.Entry, except *Agent) *Agent {
 // KeepClaimsAsContests turns the claims to the IPv4 lease e into contests, because e has ended or was not stored. by is the report that ended
 // the lease, or nil. The server that sent by gets no contest.
 func (s *Set) KeepClaimsAsContests(duid []byte, e, by *record.Entry) {
-	if !s.Level.ClaimsPerServer || !e.IPv4() {
+	if !e.IPv4() {
 		return
 	}
 	for x := range e.Claims {

@@ -21,14 +21,14 @@ func isDatedAhead(e *record.Entry) bool {
 
 // isFromBeforeCorrection reports whether a clock has dated the report e ahead, and has been set back since. Such a lease has no age.
 func (by *Reporter) isFromBeforeCorrection(e *record.Entry) bool {
-	return by.sparesHeirs && isDatedAhead(e) && e.LastTransaction >= by.clock
+	return isDatedAhead(e) && e.LastTransaction >= by.clock
 }
 
 // sawCorrectedRenewal reports whether the report e has an older stamp than the stored lease only because the clock was ahead before. An agent
 // must have looked until just now: otherwise a restore may have come between the two.
 func (by *Reporter) sawCorrectedRenewal(old, e *record.Entry) bool {
 	of, lag := by.resyncOf(old.Generation), binding.Time(int32(old.Stamp-e.Stamp))*1000
-	isCorrected := by.sparesHeirs && by.Resync.beganAtStamp(e.Stamp) && lag > 2*record.AgeSlack
+	isCorrected := by.Resync.beganAtStamp(e.Stamp) && lag > 2*record.AgeSlack
 	return isCorrected && ((of != nil && of.Epoch == by.Resync.Epoch) || by.mayHaveLeftTogether(by.Resync))
 }
 
@@ -41,7 +41,7 @@ func hasExpiredBy(now, stamp, valid uint32) bool {
 // noteClock takes the server's clock at the end of a resync that omits the remaining bindings of x. It returns the latest time that this clock
 // has shown at such an end, because a clock that is corrected brings back no lease that it has ended. x may be nil.
 func (s *Set) noteClock(x *resync, now uint32) uint32 {
-	if x == nil || !s.Level.SparesReplaced {
+	if x == nil {
 		return now
 	}
 	if now != 0 && (x.lostAt == 0 || int32(now-x.lostAt) > 0) {

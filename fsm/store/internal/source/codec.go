@@ -15,7 +15,7 @@ import (
 const (
 	flagResyncing = 1 << iota
 	flagSweeping
-	flagLinks
+	_ // set only below format level 6
 	flagIPv4
 	flagRecalled
 	flagFirm
@@ -37,7 +37,7 @@ func (v *View) AppendSources(b []byte) []byte {
 func appendSource(b []byte, src *Source) []byte {
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(src.Name)))
 	b = append(b, src.Name...)
-	b = append(b, src.DefaultGeneration, flagsOf(src.Resyncing, src.Sweeping, src.ResyncHasLinks, src.Family == binding.IPv4, src.Trust.recalled,
+	b = append(b, src.DefaultGeneration, flagsOf(src.Resyncing, src.Sweeping, false, src.Family == binding.IPv4, src.Trust.recalled,
 		src.Trust.firmUntil != 0, src.Trust.lossFound != 0))
 	b = binary.LittleEndian.AppendUint64(b, uint64(src.LastResync))
 	b = record.AppendKey(b, &src.Swept)
@@ -72,7 +72,7 @@ func (s *Set) ReadSource(next func(n int) []byte) error {
 	}
 	src.DefaultGeneration = next(1)[0]
 	flags := next(1)[0]
-	src.Resyncing, src.Sweeping, src.ResyncHasLinks = flags&flagResyncing != 0, flags&flagSweeping != 0, flags&flagLinks != 0
+	src.Resyncing, src.Sweeping = flags&flagResyncing != 0, flags&flagSweeping != 0
 	src.LastResync = readTime()
 	src.Swept = record.ReadKey(next(34))
 	src.Swept.DUID = bytes.Clone(next(int(next(1)[0])))

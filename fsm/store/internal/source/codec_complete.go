@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/internal/proof"
 )
@@ -18,7 +17,7 @@ import (
 //	reselected    8   see store.View.Reselected
 //	sources           each, by number:
 //	  flags       1   1 resynced, 2 pushed, 4 partner gone, 8 walking, 16 the suspicion has a stamp, 32 it is older, 64 went back,
-//	                  128 (from format level 14 on) the suspected agent had just looked
+//	                  128 the suspected agent had just looked
 //	  complete    8
 //	  lost at     8
 //	  suspicion       until 8, after 8, began 8, stamp 4
@@ -35,16 +34,16 @@ import (
 //
 //	patrol            next 8, then its position as that of a sweep
 //	sources           each: since when its partner is gone 8, proven 8, seen 8, flags 1: 1 interrupted, 2 told,
-//	                  4 (from format level 14 on) the time at which its grace time began anew follows, 8,
+//	                  4 the time at which its grace time began anew follows, 8,
 //	                  8 (from format level 15 on) the time at which it was last watched follows, 8; then its agents
 //	  agents          each: host as text, database 8, contact 8, maintenance 8, returned 8, untracked 16, flags 1: 1 needs a resync, 2 had updates,
-//	                  4 (from format level 12 on) the time at which it lost contact follows, 8,
-//	                  8 (from format level 14 on) the memory with which it is a witness follows, 8,
-//	                  16 (from format level 14 on) the time since which it has had its memory follows, 8,
+//	                  4 the time at which it lost contact follows, 8,
+//	                  8 the memory with which it is a witness follows, 8,
+//	                  16 the time since which it has had its memory follows, 8,
 //	                  128 (from format level 15 on) the epoch in which its lease file was unwritten follows, 8
-//	contests          each: flags 1: 1 stale, 2 (from format level 14 on) the time of its deletion follows, 8
+//	contests          each: flags 1: 1 stale, 2 the time of its deletion follows, 8
 //
-// If a source is awaited, which needs format level 12, there follow:
+// If a source is awaited, there follow:
 //
 //	sources           each: awaited since 8
 
@@ -79,9 +78,7 @@ func (v *View) AppendCompleteness(b []byte, reselected binding.Time, patrol *Pat
 		b = appendText(appendTime(b, x.noted), []byte(x.agent))
 		b = appendText(appendText(b, x.duid), x.options)
 	}
-	if v.Level.ClaimsPerServer {
-		b = v.appendPairs(b, patrol)
-	}
+	b = v.appendPairs(b, patrol)
 	if slices.ContainsFunc(v.sources, func(src Source) bool { return src.Proof.awaitedSince != 0 }) {
 		for i := range v.sources {
 			b = appendTime(b, v.sources[i].Proof.awaitedSince)
@@ -136,7 +133,6 @@ func (v *View) appendPairs(b []byte, patrol *Patrol) []byte {
 }
 
 func (s *Set) parsePairs(r *snapshotReader, patrol *Patrol) {
-	s.Level.TurnOn(level.Pairs)
 	patrol.Next, patrol.At = r.time(), r.key()
 	for _, src := range s.All {
 		src.Proof.goneSince, src.Coverage.Proven, src.Coverage.Seen = r.time(), r.time(), r.time()
@@ -205,10 +201,9 @@ func (r *snapshotReader) flags(set ...*bool) {
 	}
 }
 
-// ParseCompleteness reads what View.AppendCompleteness wrote, and turns on the switches of its format level. The error wraps record.ErrSnapshot.
+// ParseCompleteness reads what View.AppendCompleteness wrote. The error wraps record.ErrSnapshot.
 func (s *Set) ParseCompleteness(b []byte, reselected *binding.Time, patrol *Patrol) error {
 	r := &snapshotReader{b: b}
-	s.Level.TurnOn(level.Proofs)
 	s.Grace, *reselected = r.time(), r.time()
 	for _, src := range s.All {
 		c := &src.Proof

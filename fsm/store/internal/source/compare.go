@@ -26,11 +26,10 @@ type Others struct {
 
 // comparison collects the counts for a Comparison during a sweep.
 type comparison struct {
-	agent       string
-	before      binding.Time // newer bindings are not counted: they may have come during the resync, or not yet have reached the partner server
-	by          [256]tally   // by generation
-	older       tally        // the bindings of which all servers have only an older version
-	countsOlder bool         // from format level 14 on
+	agent  string
+	before binding.Time // newer bindings are not counted: they may have come during the resync, or not yet have reached the partner server
+	by     [256]tally   // by generation
+	older  tally        // the bindings of which all servers have only an older version
 }
 
 type tally struct {
@@ -42,7 +41,7 @@ type tally struct {
 const OnTheWay = 5_000
 
 func (c *comparison) add(src *Source, r record.Record, e record.Packed) {
-	isLost := c.countsOlder && src.Lacks(e.Generation()) && src.resyncOf(e.Generation()).Agent == c.agent // so it is not on its way to that server
+	isLost := src.Lacks(e.Generation()) && src.resyncOf(e.Generation()).Agent == c.agent // so it is not on its way to that server
 	if record.ChangeTime(e.Change()) >= c.before && !isLost {
 		return
 	}
@@ -50,7 +49,7 @@ func (c *comparison) add(src *Source, r record.Record, e record.Packed) {
 	for y := range reporters.All { // this server's own report counts, whichever has sent the lease last
 		if of := src.resyncOf(y.Generation); y.Source == src.Number && of != nil && of.Agent == c.agent {
 			x = &c.by[y.Generation]
-			if c.countsOlder && src.isHeldByNone(r.Unpack(e)) {
+			if src.isHeldByNone(r.Unpack(e)) {
 				x = &c.older
 			}
 		}
@@ -88,7 +87,7 @@ func (src *Source) compareAgain(c comparison) {
 	again := []*comparison{&c}
 	for _, old := range src.comparing {
 		if old.agent != c.agent {
-			again = append(again, &comparison{agent: old.agent, before: old.before, countsOlder: old.countsOlder})
+			again = append(again, &comparison{agent: old.agent, before: old.before})
 		}
 	}
 	src.comparing = again
@@ -155,9 +154,7 @@ func (s *Set) CurrentComparisons(src *Source) (all []Comparison) {
 				left += uint64(src.LeasesByGeneration[x.gen])
 			}
 		}
-		if s.Level.KeepsNewer {
-			c.Missing = min(c.Missing, left)
-		}
+		c.Missing = min(c.Missing, left)
 		all = append(all, c.Comparison)
 	}
 	return all

@@ -50,7 +50,7 @@ func TestAgentsOfAPair(t *testing.T) {
 				a.at++
 			default:
 				note("%d ends", a.st.Epoch)
-				s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", a.st.Epoch, 0)
+				s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", a.st.Epoch, store.StatementEnd{})
 				a.at = -1
 			}
 		}

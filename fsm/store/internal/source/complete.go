@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// From format level 10 on, each source is known to be complete up to a time: each of its agents began a look at its server at that time or
+// Each source is known to be complete up to a time: each of its agents began a look at its server at that time or
 // later, and everything that these looks found is applied. This file keeps that time. Package rules uses it to end leases, and judge.go decides
 // about negative answers.
 
@@ -26,14 +26,14 @@ type completeness struct {
 	resynced    bool         // whether the source has begun a resync since it was last forgotten
 	Pushed      bool         // whether a command has pushed all its leases, and no agent has come since
 	partnerGone bool         // whether an operator has said not to wait for a partner server that has no agent
-	goneSince   binding.Time // when the operator declared that; from format level 11 on
+	goneSince   binding.Time // when the operator declared that
 	wentBack    bool         // whether a resync had an older version of a lease; stays set over aborted resyncs, until one ends
 	lostAt      binding.Time // when the last loss of a DHCPv6 server was found: see KeepsLostUntil
 	suspicion   suspicion
 	Overdue     OverdueLeases
 
 	awaitedSince binding.Time // see Set.Await; 0 if the source is not awaited
-	graceBegan   binding.Time // the end of the last outage after which the grace time began anew; from format level 14 on
+	graceBegan   binding.Time // the end of the last outage after which the grace time began anew
 	watchedAt    binding.Time // see noteWatch
 }
 
@@ -43,7 +43,6 @@ type Agent struct {
 	linked  bool // whether it has defined IPv4 links under its name. Otherwise any address of the source may be its server's
 	renamed bool // whether another agent may have taken its place: see replaceAgents
 
-	// From format level 11 on:
 	host        string       // see ResyncBegin.Host
 	maintenance binding.Time // since when its server is in maintenance; 0 if it is not
 	Returned    binding.Time // when its last maintenance ended
@@ -51,11 +50,11 @@ type Agent struct {
 	needsResync bool
 	hadUpdates  bool // whether its server has ever worked in a pair. A backup server of Kea never does
 
-	contactLost binding.Time // its first look after its server last lost contact with a partner; at format level 12, the look before
-	copiedUntil binding.Time // its last Contact before that loss: its server had the partner's leases up to then. From format level 14 on
-	witnessOf   uint64       // a look at the data with this Memory ends the doubt: see callWitnesses. From format level 14 on
-	dataSince   binding.Time // since when its IPv4 resyncs have had their present Memory; 0 if unknown. From format level 14 on
-	wentBack    bool         // whether its newest resync has left older versions for its partner's to judge. From format level 14 on
+	contactLost binding.Time // its first look after its server last lost contact with a partner
+	copiedUntil binding.Time // its last Contact before that loss: its server had the partner's leases up to then
+	witnessOf   uint64       // a look at the data with this Memory ends the doubt: see callWitnesses
+	dataSince   binding.Time // since when its IPv4 resyncs have had their present Memory; 0 if unknown
+	wentBack    bool         // whether its newest resync has left older versions for its partner's to judge
 	unwrittenIn uint64       // the epoch of the session that has found its server's lease file unwritten: see noteUnwritten
 }
 
@@ -156,11 +155,11 @@ func (s *Set) advance(src *Source) {
 			t = min(t, c.provenFor(&c.agents[i]))
 		}
 	}
-	if s.Level.FirmDoubt && src.Family == binding.IPv6 && (t < c.lastDismissal() || c.hasLooksFarApart()) {
+	if src.Family == binding.IPv6 && (t < c.lastDismissal() || c.hasLooksFarApart()) {
 		return
 	}
 	if t != record.Never && t > c.complete {
-		if s.Level.FirmDoubt && !src.Resyncing && c.complete <= src.LastResync && src.LastResync < t { // see mayHaveLeftTogether
+		if !src.Resyncing && c.complete <= src.LastResync && src.LastResync < t { // see mayHaveLeftTogether
 			c.wentBack = false
 		}
 		c.complete = t
@@ -213,20 +212,17 @@ func (s *Set) recordLook(src *Source, r proof.Record) {
 	s.dropUnnamed(src, &r)
 	s.replaceAgents(src, &r)
 	var contactLost binding.Time // the pair may have met and parted between two looks
-	if s.Level.KeepsNewer && r.Partner == proof.Apart {
+	if r.Partner == proof.Apart {
 		contactLost, r.Contact = min(r.Contact, s.Clock), 0
 		if contactLost == 0 && src.wasLongDown(r.Agent) { // Kea forgets its last contact at a restart
 			contactLost = min(r.Complete, s.Clock)
 		}
 	}
-	partnerIsBack := r.Partner == proof.Shared
-	if s.Level.ClaimsPerServer {
-		partnerIsBack = s.noteContact(src, &r)
-		s.noteCut(src, &r)
-		c.notePartnerDown(&r)
-	}
-	returns := s.Level.ClaimsPerServer && c.agent(r.Agent) == nil && r.Runs && src.hasResyncOf(r.Agent) // it was taken for replaced, so its claims are gone
-	if s.Level.ManyServers && s.needsRoom(src, r.Agent) {                                               // if a look made room, running agents could displace each other for ever
+	partnerIsBack := s.noteContact(src, &r)
+	s.noteCut(src, &r)
+	c.notePartnerDown(&r)
+	returns := c.agent(r.Agent) == nil && r.Runs && src.hasResyncOf(r.Agent) // it was taken for replaced, so its claims are gone
+	if s.needsRoom(src, r.Agent) {                                           // if a look made room, running agents could displace each other for ever
 		return
 	}
 	s.makeRoomForAgent(src, r.Agent)
@@ -234,14 +230,9 @@ func (s *Set) recordLook(src *Source, r proof.Record) {
 	a.needsResync, r.Replaces, r.Contact = a.needsResync || returns, "", min(r.Contact, s.Clock)
 	r.Watch, r.Unwritten = proof.NoWatch, 0
 	r.Source, r.Sole, r.Runs, r.Complete = 0, false, r.Runs || a.Runs, max(a.Complete, min(r.Complete, s.Clock))
-	if s.Level.SignsPerServer && a.Partner == proof.Updated && r.Partner != proof.Updated {
-		a.contactLost = a.Complete
-		if s.Level.LossWhenSeen { // the look before may be long ago, as after an outage of the cluster, and the partner has the leases since
-			a.contactLost = r.Complete
-		}
-		if s.Level.KeepsNewer {
-			a.copiedUntil = a.Contact
-		}
+	if a.Partner == proof.Updated && r.Partner != proof.Updated {
+		a.contactLost = r.Complete // the look before may be long ago, as after an outage of the cluster, and the partner has the leases since
+		a.copiedUntil = a.Contact
 	}
 	a.contactLost = max(a.contactLost, contactLost)
 	a.hadUpdates = a.hadUpdates || r.Partner == proof.Updated

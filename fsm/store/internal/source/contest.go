@@ -13,7 +13,7 @@ import (
 
 // If two servers give one IPv4 address to different clients, the store keeps only the newer lease. The other lease is still in use, also after
 // the winner has ended. So the store remembers it as a contest, and neither its address nor its client gets a negative answer. Unlike the
-// table of disputes, contests are replicated, because answers depend on them. From format level 10 on.
+// table of disputes, contests are replicated, because answers depend on them.
 
 // MaxContests limits the list of contests. If it is full, a whole source or server is put in doubt instead: see dropClaims.
 const MaxContests = 4096
@@ -35,7 +35,7 @@ type contest struct {
 	granted binding.Time // the last transaction of a displaced lease, or 0
 }
 
-// contests is a list of contests, sorted by address, source and, from format level 11 on, agent.
+// contests is a list of contests, sorted by address, source and agent.
 type contests struct {
 	list   []contest
 	shared bool // whether a view has the list
@@ -47,12 +47,8 @@ func (c *contests) find(address [4]byte, source uint16) (int, bool) {
 	})
 }
 
-// findContest returns the position of an agent's contest for an address, and whether it exists. Below format level 11 the agents of a source
-// share a contest.
+// findContest returns the position of an agent's contest for an address, and whether it exists.
 func (s *Set) findContest(address [4]byte, source uint16, agent string) (int, bool) {
-	if !s.Level.ClaimsPerServer {
-		return s.contests.find(address, source)
-	}
 	return slices.BinarySearchFunc(s.contests.list, agent, func(x contest, agent string) int {
 		return x.compare(contest{address: address, source: source, agent: agent})
 	})
@@ -216,7 +212,7 @@ func (s *Set) addContest(x contest) {
 	case len(c.list) < MaxContests:
 		c.makeWritable()
 		c.list = slices.Insert(c.list, i, x)
-	case s.Level.ClaimsPerServer && x.agent != "":
+	case x.agent != "":
 		s.dropClaims(x)
 	default:
 		s.doubtSource(x)

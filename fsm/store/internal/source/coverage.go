@@ -15,8 +15,7 @@ import (
 // client had a lease is proven as soon as one server is seen to have it with the same transaction, however long nobody looked before. So
 // events name the time in which a whole source was unseen, and each lease that has changed in such a time. No answer to a relay depends on this.
 
-// coverage records up to when agents have seen the leases of a source. Snapshots include it, so that all nodes emit the same events. It is used from
-// format level 11 on.
+// coverage records up to when agents have seen the leases of a source. Snapshots include it, so that all nodes emit the same events.
 type coverage struct {
 	leaseevent.Coverage
 	Seen binding.Time // up to when each lease was seen at a server, unless an event has said otherwise; 0: never
@@ -34,7 +33,7 @@ func (s *Set) emitProofs() {
 // the source's proof.
 func (s *Set) ReviewCoverage(src *Source, withProof bool) {
 	c, e := &src.Coverage, s.proofEvent(src)
-	if s.Level.Coverage && withProof && e.Prefix.IsValid() {
+	if withProof && e.Prefix.IsValid() {
 		c.Seen = max(c.Seen, src.seenUntil(s.Clock))
 	}
 	e.Seen = c.Seen
@@ -45,7 +44,6 @@ func (s *Set) ReviewCoverage(src *Source, withProof bool) {
 		e.Time = 0
 	}
 	switch {
-	case !s.Level.Coverage:
 	case !e.Prefix.IsValid():
 		if c.told {
 			s.emit(src.unseenEvent(c.Proven, s.Clock, "the source no longer counts"))
@@ -81,7 +79,7 @@ func (s *Set) emitInterruption(src *Source, st *ResyncBegin) {
 	if last := src.newestResync(st.Epoch); src.Proof.complete > 0 && (last == nil || last.Memory != st.Memory) && !s.isFollowed(src, st) {
 		e := s.proofEvent(src)
 		e.Time, e.LeftOut, e.Reason, e.Seen = 0, nil, leaseevent.Interrupted, src.Coverage.Seen
-		src.Coverage.Interrupted = s.Level.Coverage
+		src.Coverage.Interrupted = true
 		s.emit(e)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 	"github.com/leasehold/leasehold/internal/leaseevent"
@@ -69,15 +68,14 @@ func (r *eventReader) wantSeen(when string, second binding.Time) {
 }
 
 func newSingle(changes ...binding.Change) *storetest.Driver {
-	s := storetest.NewProving()
-	s.SetLevel(level.Pairs)
+	s := storetest.NewDriver()
 	s.State6("x", storetest.Run("a", 1), changes...)
 	s.Looked("x", "a", proof.None)
 	return s
 }
 
 func TestOnlyLeasesThatChangedInAGapAreUnseen(t *testing.T) {
-	t0 := storetest.NewProving().Now
+	t0 := storetest.NewDriver().Now
 	s := newSingle(storetest.Grant6(1, t0), storetest.Grant6(2, t0), storetest.Grant6(3, t0))
 	r, a := newEventReader(t, s), storetest.Run("a", 1)
 	s.LookAlone(2, proof.None, "a")
@@ -94,7 +92,7 @@ func TestOnlyLeasesThatChangedInAGapAreUnseen(t *testing.T) {
 }
 
 func TestOneServerOfAPairShowsItsLeases(t *testing.T) {
-	t0 := storetest.NewProving().Now
+	t0 := storetest.NewDriver().Now
 	s, a, _ := storetest.NewPair(storetest.Grant6(1, t0), storetest.Grant6(2, t0), storetest.Grant6(3, t0))
 	r := newEventReader(t, s)
 	s.LookAlone(8, proof.Apart, "a")
@@ -126,7 +124,7 @@ func TestNoServerShowsTheLeasesOfAStranger(t *testing.T) {
 }
 
 func TestEndAtAServerThatWasApartAndUnseenIsLate(t *testing.T) {
-	t0 := storetest.NewProving().Now
+	t0 := storetest.NewDriver().Now
 	s, _, b := storetest.NewPair(storetest.Grant6(1, t0))
 	r := newEventReader(t, s)
 	s.LookAlone(8, proof.Apart, "a")
@@ -135,7 +133,7 @@ func TestEndAtAServerThatWasApartAndUnseenIsLate(t *testing.T) {
 }
 
 func TestReturnOfAPartnerTakesNoProofAway(t *testing.T) {
-	t0 := storetest.NewProving().Now
+	t0 := storetest.NewDriver().Now
 	s, a, b := storetest.NewPair(storetest.Grant6(1, t0))
 	r := newEventReader(t, s)
 	s.LookAlone(5, proof.Apart, "a")
@@ -147,9 +145,8 @@ func TestReturnOfAPartnerTakesNoProofAway(t *testing.T) {
 
 // Kea's synchronization deletes nothing, so a partner returns with a lease that the client has renewed and released meanwhile.
 func TestOlderCopyOfAPartnerSettlesNoDeletion(t *testing.T) {
-	t0 := storetest.NewProving().Now
+	t0 := storetest.NewDriver().Now
 	s, a, b := storetest.NewPair(storetest.Grant6(1, t0))
-	s.SetLevel(level.Versions)
 	r := newEventReader(t, s)
 	s.LookAlone(5, proof.Apart, "a")
 	renewal := storetest.Grant6(1, s.Now)
@@ -161,7 +158,7 @@ func TestOlderCopyOfAPartnerSettlesNoDeletion(t *testing.T) {
 
 // The copy of a lease at the partner of an ISC dhcpd has no line.
 func TestLineFromAServerThatWasUnseenIsLate(t *testing.T) {
-	t0 := storetest.NewProving().Now
+	t0 := storetest.NewDriver().Now
 	onLine := func(info string, at binding.Time) binding.Change {
 		return storetest.Grant4(binding.Lease4{Address: netip.MustParseAddr(storetest.PairAddress), HardwareType: 1, HardwareAddress: []byte("client"), RelayAgentInfo: []byte(info)}, at)
 	}
@@ -185,7 +182,7 @@ func TestLastSourceIsRetiredWithAProof(t *testing.T) {
 }
 
 func TestLeasesOfAServerThatHasLostSomeAreSeen(t *testing.T) {
-	t0 := storetest.NewProving().Now
+	t0 := storetest.NewDriver().Now
 	s := newSingle(storetest.Grant6(1, t0))
 	r := newEventReader(t, s)
 	s.Now += 5000
@@ -196,8 +193,7 @@ func TestLeasesOfAServerThatHasLostSomeAreSeen(t *testing.T) {
 }
 
 func TestPushedListHoldsUntilTheNext(t *testing.T) {
-	s := storetest.NewProving()
-	s.SetLevel(level.Pairs)
+	s := storetest.NewDriver()
 	s.State6("x", store.Statement{Epoch: 0xffff, Once: true, All: true}, storetest.Grant6(1, s.Now))
 	r := newEventReader(t, s)
 	s.LookAlone(9, proof.None)
@@ -207,7 +203,6 @@ func TestPushedListHoldsUntilTheNext(t *testing.T) {
 
 func TestLineThatBecomesKnownIsNoNewLine(t *testing.T) {
 	s := storetest.NewDriver()
-	s.SetLevel(level.Pairs)
 	r := newEventReader(t, s)
 	for i, info := range []string{"", "\x01\x01a", "\x01\x01b"} {
 		s.Send("x", 1, storetest.Grant4(binding.Lease4{Address: netip.MustParseAddr(storetest.PairAddress), HardwareType: 1, HardwareAddress: []byte("client"),
@@ -218,12 +213,12 @@ func TestLineThatBecomesKnownIsNoNewLine(t *testing.T) {
 
 func TestOnlyANewAgentOrNewDataInterrupts(t *testing.T) {
 	for st, want := range map[store.Statement]bool{storetest.Run("a", 1): false, storetest.Run("a", 2): true, {Agent: "a", Epoch: storetest.Run("a", 1).Epoch, Memory: 99}: true} {
-		s, log := storetest.NewProving(), leaseevent.New(0)
+		s, log := storetest.NewDriver(), leaseevent.New(0)
 		s.State6("x", storetest.Run("a", 1))
 		s.Looked("x", "a", proof.None)
 		s.ReportEvents(log)
 		s.State6("x", st)
-		if got, _ := log.All.After(leaseevent.Position{}); (len(got) == 1 && got[0].Reason == leaseevent.Interrupted && got[0].Time == 0) != want {
+		if got := storetest.EventsAfter(log, leaseevent.Position{}); (len(got) == 1 && got[0].Reason == leaseevent.Interrupted && got[0].Time == 0) != want {
 			t.Errorf("resync %+v: got %+v; want an interruption: %v", st, got, want)
 		}
 	}
@@ -235,7 +230,7 @@ func TestOneAgentOfADatabaseWitnessesForTheOther(t *testing.T) {
 		polls     bool
 		witnessed bool
 	}{"the same database": {7, false, true}, "another database": {8, false, false}, "only lists": {7, true, false}} {
-		s, _, _ := storetest.NewPair(storetest.Grant6(1, storetest.NewProving().Now))
+		s, _, _ := storetest.NewPair(storetest.Grant6(1, storetest.NewDriver().Now))
 		s.Complete(storetest.Context(s.Store).Index+1, s.Now, []proof.Record{{Source: 1, Agent: "a", Complete: s.Now, Partner: proof.Shared, Database: 7}})
 		s.Now += 5000
 		s.Complete(storetest.Context(s.Store).Index+1, s.Now, []proof.Record{{Source: 1, Agent: "b", Complete: s.Now, Partner: proof.Shared, Database: tc.database, Polls: tc.polls}})
@@ -247,7 +242,7 @@ func TestOneAgentOfADatabaseWitnessesForTheOther(t *testing.T) {
 
 func TestReturnOfASecondAgentOfADatabaseIsNoInterruption(t *testing.T) {
 	for memory, want := range map[uint64]bool{2: false, 9: true} {
-		s, _, _ := storetest.NewPair(storetest.Grant6(1, storetest.NewProving().Now))
+		s, _, _ := storetest.NewPair(storetest.Grant6(1, storetest.NewDriver().Now))
 		s.Complete(storetest.Context(s.Store).Index+1, s.Now, []proof.Record{{Source: 1, Agent: "b", Complete: s.Now, Partner: proof.Shared, Database: 7}})
 		log, again := leaseevent.New(0), storetest.Run("a", 3)
 		s.ReportEvents(log)

@@ -7,10 +7,9 @@ import "github.com/leasehold/leasehold/fsm/binding"
 type Forget struct {
 	Missing bool   // select only bindings that a DHCP server may have lost: the server once had them, but its newest resync omits them
 	Agent   string // select only bindings whose latest report came from this agent; empty means any agent
-	Keep    bool   // select no binding, and only stop waiting for Agent; from format level 10 on, and without Agent from level 11 on
+	Keep    bool   // select no binding, and only stop waiting for Agent
 
-	// Maintenance selects no binding. The server of Agent does not count until it returns; without Agent, the partner that has no agent. From
-	// format level 11 on.
+	// Maintenance selects no binding. The server of Agent does not count until it returns; without Agent, the partner that has no agent.
 	Maintenance bool
 }
 
@@ -25,7 +24,7 @@ func (s *Set) Forget(src *Source, what Forget) {
 	}
 	src.renewGenerations(map[uint64]bool{}) // the empty set also separates the generation of several agents, which has no epoch
 	for _, gen := range selected {
-		src.sweepRules[gen] = sweepRule{all: true, forget: s.Level.SecondClaim}
+		src.sweepRules[gen] = sweepRule{all: true, forget: true}
 	}
 	src.beginSweep()
 	hadLost := src.Trust.LostUntil > s.Clock || len(selected) > 0
@@ -41,9 +40,7 @@ func (s *Set) Forget(src *Source, what Forget) {
 		s.Links.BeginSweep(src.Name)
 		s.retireLinks(src, anyAgent)
 	}
-	if s.Level.Proofs {
-		s.forgetProofs(src, what, hadLost)
-	}
+	s.forgetProofs(src, what, hadLost)
 }
 
 // selects reports whether the leases of a resync are to end. nil stands for the leases that came without a resync.
@@ -68,13 +65,13 @@ func (s *Set) forgetProofs(src *Source, what Forget, hadLost bool) {
 	case what == (Forget{}):
 		*c = completeness{Overdue: c.Overdue}
 	case what.Missing:
-		if c.suspicion = (suspicion{}); s.Level.KeepsLost && wholeSource {
+		if c.suspicion = (suspicion{}); wholeSource {
 			c.lostAt = 0
 		}
 		if !hadLost && len(c.agents) > 0 && c.lacksPartner(c.agents[0].Partner) {
 			s.declarePartnerGone(c)
 		}
-	case what.Keep && s.Level.ClaimsPerServer && wholeSource:
+	case what.Keep && wholeSource:
 		s.retireSource(src)
 	case c.agent(what.Agent) != nil:
 		if !c.agent(what.Agent).renamed {
@@ -84,7 +81,7 @@ func (s *Set) forgetProofs(src *Source, what Forget, hadLost bool) {
 	}
 	if what.Agent == "" {
 		s.contests.removeIf(func(x contest) bool {
-			return x.source == src.Number && !(s.Level.ClaimsPerServer && (what.Keep || c.agent(x.agent) != nil))
+			return x.source == src.Number && !(what.Keep || c.agent(x.agent) != nil)
 		})
 	}
 	s.advance(src)

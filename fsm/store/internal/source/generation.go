@@ -29,7 +29,7 @@ func (s *Set) MakeRoom(src *Source, spare int) bool {
 	for gen, n := range src.LeasesByGeneration {
 		src.sweepRules[gen].merge = n > 0 && uint8(gen) != src.DefaultGeneration && src.resyncOf(uint8(gen)) == nil
 	}
-	if s.Level.ClaimsPerServer && len(src.Proof.agents) > 1 { // a merged generation does not show which server has a lease
+	if len(src.Proof.agents) > 1 { // a merged generation does not show which server has a lease
 		for _, a := range src.Proof.agents {
 			src.Proof.edit(a.Agent).needsResync = true
 		}

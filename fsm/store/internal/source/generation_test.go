@@ -17,10 +17,10 @@ func TestGenerationsComeRound(t *testing.T) {
 	}
 	s.Apply(up(1))
 	for range 256 { // none of these comes to its end
-		s.BeginResync(2, 1000, "kea", false)
+		s.BeginStatement(2, 1000, "kea", store.Statement{All: true})
 		s.Apply(up(2))
 	}
-	s.EndResync(3, 1000, "kea")
+	s.EndStatement(3, 1000, "kea", 0, store.StatementEnd{})
 	if got := s.Sweeping(); len(got) != 1 || got[0] != "kea" {
 		t.Fatalf("sweeping %v", got)
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // In DHCPv4 leasequery the answer "no lease" cuts a customer off. So it needs a look that began after the query came, by every agent whose
-// server may have the lease. This file decides whether a set of looks is enough, from format level 10 on.
+// server may have the lease. This file decides whether a set of looks is enough.
 
 // mayHaveMore reports whether a source in a view may have leases that the cluster lacks. Single leases that an operator has pushed do not count.
 func (src *Source) mayHaveMore() bool {
@@ -86,7 +86,7 @@ func (v *View) appendServers(dst []link.Server, a netip.Addr) (servers []link.Se
 // JudgeAddress returns the status of an IPv4 address that has no lease in force.
 // See store.View.JudgeAddress for details.
 func (v *View) JudgeAddress(s *proof.Set, a netip.Addr, holder uint16, now binding.Time) (binding.Vacancy, proof.Doubt) {
-	if !v.Stated4() || v.Index < s.Index {
+	if !v.trust().anyResynced || v.Index < s.Index {
 		return binding.InDoubt, proof.Doubt{Is: true}
 	}
 	if number := v.contests.ofAddress(a, v.contestCounts(s, now)); number != 0 {
@@ -146,7 +146,7 @@ func (src *Source) provesServers(looks []proof.Look, servers []link.Server, k pr
 // JudgeClients returns a doubt if the view may lack IPv4 leases with the key k, which is not an address.
 // See store.View.JudgeClients for details.
 func (v *View) JudgeClients(s *proof.Set, k proof.Key, matches func(duid []byte, e *binding.Entry) bool, now binding.Time) proof.Doubt {
-	if !v.Stated4() || v.Index < s.Index {
+	if !v.trust().anyResynced || v.Index < s.Index {
 		return proof.Doubt{Is: true}
 	}
 	if doubt := v.doubtOfAny(s, k, now); doubt.Is {

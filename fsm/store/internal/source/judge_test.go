@@ -13,7 +13,7 @@ import (
 )
 
 func TestEverySourceThatMayHaveALeaseMustLook(t *testing.T) {
-	s := storetest.NewProving()
+	s := storetest.NewDriver()
 	// In the pool of x; of y; of both; in their subnet; elsewhere.
 	expect := func(when string, l storetest.Looks, want string) {
 		t.Helper()
@@ -60,7 +60,7 @@ func TestEverySourceThatMayHaveALeaseMustLook(t *testing.T) {
 }
 
 func TestAnAgentProvesOnlyWhatItsServerHas(t *testing.T) {
-	s := storetest.NewProving()
+	s := storetest.NewDriver()
 	// In the pool of the pair; in that of a alone; of b alone.
 	expect := func(when, want string, l ...proof.Look) {
 		t.Helper()
@@ -89,7 +89,7 @@ func TestAnAgentProvesOnlyWhatItsServerHas(t *testing.T) {
 
 func TestARenamedAgentTakesThePlaceOfTheOldName(t *testing.T) {
 	for pool, want := range map[string]string{"192.0.2.0/25": "F u", "192.0.2.128/25": "? ?"} {
-		s := storetest.NewProving()
+		s := storetest.NewDriver()
 		s.State("x", storetest.Run("old", 1), storetest.Subnet4("n", "192.0.2.0/24", "192.0.2.0/25"))
 		s.State("x", storetest.Run("new", 2), storetest.Subnet4("n", "192.0.2.0/24", pool))
 		s.Complete(storetest.Context(s.Store).Index+1, s.Now, []proof.Record{{Source: 1, Agent: "new", Complete: s.Now, Sole: true}})
@@ -100,7 +100,7 @@ func TestARenamedAgentTakesThePlaceOfTheOldName(t *testing.T) {
 }
 
 func TestAServerThatOnlySharesTheNameOfASourceIsNotReplaced(t *testing.T) {
-	s := storetest.NewProving()
+	s := storetest.NewDriver()
 	s.State6("x", storetest.Run("a", 1), storetest.Grant6(1, s.Now))
 	s.State6("x", storetest.Run("b", 2), storetest.Grant6(2, s.Now))
 	s.Now += 30_000
@@ -118,7 +118,7 @@ func TestAServerThatOnlySharesTheNameOfASourceIsNotReplaced(t *testing.T) {
 
 func TestALeaseThatLostAgainstAnotherSourceIsNotCalledFree(t *testing.T) {
 	for _, redFirst := range []bool{true, false} {
-		s, all := storetest.NewProving(), storetest.Looks{"red": {storetest.Fresh("a", proof.None)}, "blue": {storetest.Fresh("a", proof.None)}}
+		s, all := storetest.NewDriver(), storetest.Looks{"red": {storetest.Fresh("a", proof.None)}, "blue": {storetest.Fresh("a", proof.None)}}
 		red, blue := storetest.Run("a", 1), storetest.Run("a", 2)
 		s.State("red", red, storetest.Subnet4("n", "192.0.2.0/24", "192.0.2.0/25"))
 		s.State("blue", blue, storetest.Subnet4("n", "192.0.2.0/24", "192.0.2.0/25"))
@@ -149,7 +149,7 @@ func TestALeaseThatLostAgainstAnotherSourceIsNotCalledFree(t *testing.T) {
 }
 
 func TestAPairThatWasCutGivesOneAddressTwice(t *testing.T) {
-	s, a, b := storetest.NewProving(), storetest.Run("a", 1), storetest.Run("b", 2)
+	s, a, b := storetest.NewDriver(), storetest.Run("a", 1), storetest.Run("b", 2)
 	s.State("x", a)
 	s.State("x", b)
 	older, newer := storetest.Host4("192.0.2.10", 1, s.Now-100_000), storetest.Host4("192.0.2.10", 2, s.Now-5000)
@@ -160,13 +160,13 @@ func TestAPairThatWasCutGivesOneAddressTwice(t *testing.T) {
 	if s.Restart(t); s.Judged(both, "192.0.2.10") != "? ?" {
 		t.Error("the address is called free while the client of a has it")
 	}
-	if s.Send("x", a.Epoch, end); s.Judged(both, "192.0.2.10") != "u u" {
+	if s.Send("x", a.Epoch, s.EndOf(older, binding.Released)); s.Judged(both, "192.0.2.10") != "u u" {
 		t.Error("the address is in doubt after both leases have ended")
 	}
 }
 
 func TestDoubtAboutLostLeases(t *testing.T) {
-	t0 := storetest.NewProving().Now
+	t0 := storetest.NewDriver().Now
 	first, second := storetest.Host4("192.0.2.1", 1, t0-20_000), storetest.Host4("192.0.2.2", 2, t0-10_000)
 	renewed := []binding.Change{storetest.Host4("192.0.2.1", 1, t0+50_000), storetest.Host4("192.0.2.2", 2, t0+50_000)}
 	for name, tc := range map[string]struct {
@@ -182,7 +182,7 @@ func TestDoubtAboutLostLeases(t *testing.T) {
 		"an empty file":                          {nil, 0, true},
 		"a new file to which one has come back":  {renewed[:1], 10, true},
 	} {
-		s := storetest.NewProving()
+		s := storetest.NewDriver()
 		s.State("x", storetest.Run("a", 1), first, second)
 		s.Looked("x", "a", proof.None)
 		s.Now += 60_000
@@ -190,7 +190,7 @@ func TestDoubtAboutLostLeases(t *testing.T) {
 			st := storetest.Run("a", n)
 			s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", st)
 			s.Send("x", st.Epoch, changes...)
-			s.EndStatementWith(storetest.Context(s.Store).Index+1, s.Now, "x", st.Epoch, store.StatementEnd{Dated: true, DataAge: age})
+			s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", st.Epoch, store.StatementEnd{Dated: true, DataAge: age})
 			s.Restart(t)
 			s.Settle()
 			s.Looked("x", "a", proof.None)
@@ -203,7 +203,7 @@ func TestDoubtAboutLostLeases(t *testing.T) {
 }
 
 func TestDoubtEndsWhenTheDataIsBack(t *testing.T) {
-	t0 := storetest.NewProving().Now
+	t0 := storetest.NewDriver().Now
 	first, second, third := storetest.Host4("192.0.2.1", 1, t0-30_000), storetest.Host4("192.0.2.2", 2, t0-20_000), storetest.Host4("192.0.2.4", 4, t0-10_000)
 	for name, tc := range map[string]struct {
 		has  []binding.Change
@@ -216,11 +216,11 @@ func TestDoubtEndsWhenTheDataIsBack(t *testing.T) {
 		"none of it":                         {nil, true},
 	} {
 		for _, unended := range []bool{false, true} { // Kea's file comes in a resync that never ends, and its list after it
-			s := storetest.NewProving()
+			s := storetest.NewDriver()
 			resync := func(st store.Statement, end bool, changes ...binding.Change) string {
 				s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", st)
 				if s.Send("x", st.Epoch, changes...); end {
-					s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", st.Epoch, 0)
+					s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", st.Epoch, store.StatementEnd{})
 				}
 				s.Restart(t)
 				s.Settle()
@@ -246,7 +246,7 @@ func TestDoubtEndsWhenTheDataIsBack(t *testing.T) {
 
 // An operator removes a subnet, and its leases stay missing for longer than the doubt lasts.
 func TestALossIsJudgedOnce(t *testing.T) {
-	s := storetest.NewProving()
+	s := storetest.NewDriver()
 	stays := storetest.Host4("192.0.2.1", 1, s.Now-20_000)
 	s.State("x", storetest.Run("a", 1), stays, storetest.Host4("192.0.2.2", 2, s.Now-10_000))
 	for n, want := range []string{"? ?", "u u"} {
@@ -262,7 +262,7 @@ func TestALossIsJudgedOnce(t *testing.T) {
 }
 
 func TestAFrozenAgentHasNotWatchedItsServer(t *testing.T) {
-	s, st := storetest.NewProving(), storetest.Run("a", 1)
+	s, st := storetest.NewDriver(), storetest.Run("a", 1)
 	first := storetest.Host4("192.0.2.1", 1, s.Now)
 	s.State("x", st, first)
 	s.Looked("x", "a", proof.None)
@@ -283,7 +283,7 @@ func TestAFrozenAgentHasNotWatchedItsServer(t *testing.T) {
 
 // A list has no date, so nothing shows that a restarted server has kept what it gave while its agent was away.
 func TestAnEmptyListAfterARestartIsInDoubt(t *testing.T) {
-	s := storetest.NewProving()
+	s := storetest.NewDriver()
 	s.State("x", storetest.Run("a", 1), storetest.Host4("192.0.2.1", 1, s.Now))
 	s.Now += 30 * 24 * 3600_000
 	s.Looked("x", "a", proof.None)
@@ -304,7 +304,7 @@ func TestEpochsAreReadAsTheFeedersMakeThem(t *testing.T) {
 }
 
 func TestAnUndatedListWithAnOlderTransactionIsInDoubt(t *testing.T) {
-	s := storetest.NewProving()
+	s := storetest.NewDriver()
 	backup := storetest.Host4("192.0.2.1", 1, s.Now-60_000)
 	s.State("x", storetest.Run("a", 1), storetest.Host4("192.0.2.1", 1, s.Now))
 	s.Looked("x", "a", proof.None)
@@ -319,11 +319,11 @@ func TestAnUndatedListWithAnOlderTransactionIsInDoubt(t *testing.T) {
 }
 
 func TestALossThatOnlyTheAgentHasSeen(t *testing.T) {
-	s, st := storetest.NewProving(), storetest.Run("a", 1)
+	s, st := storetest.NewDriver(), storetest.Run("a", 1)
 	s.State("x", st)
 	s.Looked("x", "a", proof.None)
 	s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", st)
-	s.EndStatementWith(storetest.Context(s.Store).Index+1, s.Now, "x", st.Epoch, store.StatementEnd{Lost: true, LongestLease: 10})
+	s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", st.Epoch, store.StatementEnd{Lost: true, LongestLease: 10})
 	for _, want := range []string{"? ?", "u u"} {
 		s.Looked("x", "a", proof.None)
 		if got := s.Judged(storetest.Looks{"x": {storetest.Fresh("a", proof.None)}}, "192.0.2.3"); got != want {
@@ -334,7 +334,7 @@ func TestALossThatOnlyTheAgentHasSeen(t *testing.T) {
 }
 
 func TestTheLeasesOfADeadPartnerStay(t *testing.T) {
-	s, pool := storetest.NewProving(), storetest.Subnet4("n", "192.0.2.0/24", "192.0.2.0/25")
+	s, pool := storetest.NewDriver(), storetest.Subnet4("n", "192.0.2.0/24", "192.0.2.0/25")
 	s.State("x", storetest.Run("a", 1), pool, storetest.Host4("192.0.2.3", 3, s.Now))
 	s.State("x", storetest.Run("b", 2), pool, storetest.Host4("192.0.2.1", 1, s.Now))
 	s.Looked("x", "a", proof.Apart)
@@ -349,7 +349,7 @@ func TestTheLeasesOfADeadPartnerStay(t *testing.T) {
 }
 
 func TestALateUpdateOfAPartnerShortensNoLease(t *testing.T) {
-	s, b := storetest.NewProving(), storetest.Run("b", 2)
+	s, b := storetest.NewDriver(), storetest.Run("b", 2)
 	s.State("x", storetest.Run("a", 1))
 	s.State("x", b, storetest.Host4("192.0.2.1", 1, s.Now))
 	late := storetest.Host4("192.0.2.1", 1, s.Now-7000)
@@ -366,7 +366,7 @@ func TestALateUpdateOfAPartnerShortensNoLease(t *testing.T) {
 
 // The agent of one server reports a release and freezes. The next lease is of the same second, so it seems older than the release.
 func TestPartnerReportsALeaseOfTheSecondOfARelease(t *testing.T) {
-	s, a, b := storetest.NewProving(), storetest.Run("a", 1), storetest.Run("b", 2)
+	s, a, b := storetest.NewDriver(), storetest.Run("a", 1), storetest.Run("b", 2)
 	release, next := storetest.Host4("192.0.2.1", 1, s.Now-3000), storetest.Host4("192.0.2.1", 2, s.Now-900)
 	s.State("x", b)
 	s.State("x", a, release)
@@ -381,7 +381,7 @@ func TestPartnerReportsALeaseOfTheSecondOfARelease(t *testing.T) {
 }
 
 func TestNoPartnerCoversAServerThatWasLastSeenApart(t *testing.T) {
-	s, pool := storetest.NewProving(), storetest.Subnet4("n", "192.0.2.0/24", "192.0.2.0/25")
+	s, pool := storetest.NewDriver(), storetest.Subnet4("n", "192.0.2.0/24", "192.0.2.0/25")
 	s.State("x", storetest.Run("a", 1), pool)
 	s.State("x", storetest.Run("b", 2), pool)
 	for last, want := range map[proof.Partner]string{proof.Apart: "? ?", proof.Shared: "F u"} {

@@ -57,7 +57,7 @@ func TestLinksAreRemovedAPartAtATime(t *testing.T) {
 		}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, restarted := storetest.NewProving(), storetest.NewProving()
+			s, restarted := storetest.NewDriver(), storetest.NewDriver()
 			for _, s := range []*storetest.Driver{s, restarted} {
 				s.State("x", storetest.Run("a", 1), all...)
 				tc.remove(s)
@@ -83,16 +83,8 @@ func TestLinksAreRemovedAPartAtATime(t *testing.T) {
 	}
 }
 
-func TestLevel9RemovesLinksAtOnce(t *testing.T) {
-	s := storetest.NewDriver()
-	s.State("x", storetest.Run("a", 1), subnets4(0, 0)...)
-	if s.Unsettled("x", storetest.Run("a", 2)); storetest.Context(s.Store).Links.Len() != 0 {
-		t.Errorf("%d links are left", storetest.Context(s.Store).Links.Len())
-	}
-}
-
 func TestRetiredLinksGiveNoNegativeAnswer(t *testing.T) {
-	s, kept := storetest.NewProving(), storetest.Subnet4("kept", "192.0.2.0/24", "192.0.2.0/25")
+	s, kept := storetest.NewDriver(), storetest.Subnet4("kept", "192.0.2.0/24", "192.0.2.0/25")
 	expect := func(when, want string, l storetest.Looks) {
 		t.Helper()
 		if got := s.Judged(l, "192.0.2.10", lastSubnet+"10"); got != want {
@@ -108,7 +100,7 @@ func TestRetiredLinksGiveNoNegativeAnswer(t *testing.T) {
 	expect("it is removed", "F? ?", storetest.Looks{"x": a})
 	expect("both look", "Fu u", storetest.Looks{"x": a, "y": a})
 
-	s = storetest.NewProving()
+	s = storetest.NewDriver()
 	all := append(subnets4(0, 0), kept)
 	s.State("x", storetest.Run("a", 1), all[manySubnets-1:]...)
 	s.State("x", storetest.Run("b", 2), all...)
@@ -122,7 +114,7 @@ func TestRetiredLinksGiveNoNegativeAnswer(t *testing.T) {
 
 // A prefix belongs on the first link of its relay. Without the wait of the review it would move again after each part.
 func TestBindingsMoveOnceWhileLinksAreRemoved(t *testing.T) {
-	s, relay := storetest.NewProving(), netip.MustParseAddr("2001:db8:ffff::1")
+	s, relay := storetest.NewDriver(), netip.MustParseAddr("2001:db8:ffff::1")
 	var all []binding.Change
 	for i := range manySubnets {
 		all = append(all, binding.Change{Event: binding.DefineLink, Link: &binding.Link{Label: fmt.Sprintf("%05d", i),
@@ -145,7 +137,7 @@ func TestBindingsMoveOnceWhileLinksAreRemoved(t *testing.T) {
 
 func TestAnAgentWithManySubnetsIsReplaced(t *testing.T) {
 	for half, want := range [][]string{{"new"}, {"new", "old"}} {
-		s := storetest.NewProving()
+		s := storetest.NewDriver()
 		s.State("x", storetest.Run("old", 1), subnets4(0, 0)...)
 		s.State("x", storetest.Run("new", 2), subnets4(0, half)...)
 		s.Complete(storetest.Context(s.Store).Index+1, s.Now, []proof.Record{{Source: 1, Agent: "new", Complete: s.Now, Sole: true}})

@@ -13,7 +13,7 @@ import (
 
 // A look finds only what the server has. If a DHCPv4 server lost data while no agent read it, clients may use leases that neither the server
 // nor the cluster has. The source is then in doubt for its longest lease time. If a DHCPv6 server did, clients may have renewed the missing
-// leases, which are then overdue for one lifetime. This file finds such a loss, from format level 10 on.
+// leases, which are then overdue for one lifetime. This file finds such a loss.
 
 // suspicion tells the sweep to look for evidence that the server has lost data. Evidence is a missing lease that is at least as new as every
 // lease that the resync repeated unchanged. An older lease may simply have been released.
@@ -24,7 +24,7 @@ type suspicion struct {
 	began binding.Time // the leases of resyncs that began after this time are not evidence
 	older bool         // whether a missing lease came back in an older version: see noteFound
 
-	justLooked bool // whether the agent had looked at its server just before the resync; from format level 14 on
+	justLooked bool // whether the agent had looked at its server just before the resync
 }
 
 // newestKept is the stamp of the newest lease that a resync repeated unchanged, if there is one.
@@ -63,7 +63,7 @@ func (src *Source) noteFound(old, e *record.Entry) {
 // has kept a copy that it could come from.
 func (s *Set) NoteUndoneEnd(by *Reporter, end, e *record.Entry) {
 	st := by.Resync
-	if !s.Level.FirmDoubt || !e.IPv4() || st == nil || !st.Open || !by.hasRestarted(st) {
+	if !e.IPv4() || st == nil || !st.Open || !by.hasRestarted(st) {
 		return
 	}
 	wasRemoved := (end.State == binding.Released || end.State == binding.Deleted) && st.beganAfter(end) && s.FindEnder(end, nil) != nil
@@ -109,9 +109,7 @@ const longestFileRead = 5 * time.Minute
 // makeDoubtFirm lets the present doubt last its time. It is about leases that the cluster does not have, so the return of others proves nothing.
 func (s *Set) makeDoubtFirm(src *Source) {
 	src.dismissWitnesses()
-	if s.Level.FirmDoubt {
-		src.Trust.firmUntil = src.Trust.LostUntil
-	}
+	src.Trust.firmUntil = src.Trust.LostUntil
 }
 
 // mayHaveLost reports whether a DHCPv4 source is in doubt after a loss, or a sweep is about to decide that.
@@ -138,7 +136,7 @@ func (src *Source) judgedUpTo(agent string) (t binding.Time) {
 func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.Time) {
 	t, since := &src.Trust, max(cmp.Or(src.Proof.complete, src.Trust.Vouched), src.LastResync)
 	until := s.Clock.Add(time.Duration(t.longest) * time.Second)
-	if s.Level.FirmDoubt && src.Family == binding.IPv4 && !src.mayHaveLost(s.Clock) {
+	if src.Family == binding.IPv4 && !src.mayHaveLost(s.Clock) {
 		t.lossFound = st.began
 	}
 	switch {
@@ -146,7 +144,7 @@ func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.T
 		t.LostUntil = until
 		s.makeDoubtFirm(src)
 		return
-	case end.Lost && s.Level.KeepsLost:
+	case end.Lost:
 		src.Proof.lostAt = s.Clock
 		return
 	}
@@ -164,15 +162,15 @@ func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.T
 		return
 	}
 	isPartner := func(a Agent) bool {
-		isStarting := s.Level.FirmDoubt && src.Proof.complete == 0 && a.Complete == 0 // only its first look tells whether its server has a partner
+		isStarting := src.Proof.complete == 0 && a.Complete == 0 // only its first look tells whether its server has a partner
 		return a.Agent != st.Agent && (a.Partner != proof.None || isStarting) && !a.InMaintenance()
 	}
-	paired := s.Level.ClaimsPerServer && slices.ContainsFunc(src.Proof.agents, isPartner)
+	paired := slices.ContainsFunc(src.Proof.agents, isPartner)
 	startedAnew := youngData && !t.recalled && (found.missing || !found.repeated)
 	ageUnknown := !end.Dated && !found.repeated && (found.missing || !found.anyBefore) // and nothing links the list to the time before
 	switch {
 	case paired && !found.missing && !wentBack: // all that is old may have come from the partner, like the very first leases of a pair
-	case s.Level.SparesDoubt && t.recalled && !found.anyBefore && !wentBack: // it has never had a lease
+	case t.recalled && !found.anyBefore && !wentBack: // it has never had a lease
 	case wentBack, startedAnew, ageUnknown:
 		t.LostUntil = until
 		src.dismissWitnesses()
@@ -181,7 +179,7 @@ func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.T
 		}
 	case found.missing:
 		s.callWitnesses(src, st.Agent)
-		justLooked := s.Level.FirmDoubt && src.hasJustLooked(st)
+		justLooked := src.hasJustLooked(st)
 		src.Proof.suspicion = suspicion{until: until, kept: found.kept, after: judged, began: record.Never, justLooked: justLooked}
 	}
 }
@@ -219,9 +217,9 @@ func (src *Source) compareWithEarlier(st *resync, judged binding.Time) (found ea
 // Memory, because then lost leases look the same as released ones.
 func (s *Set) wasWatched(src *Source, st *resync, since binding.Time) bool {
 	for _, a := range src.Proof.agents {
-		partner := !a.InMaintenance() && (a.informed() || s.Level.ClaimsPerServer && a.Partner == proof.Apart) // a server that restarts is apart until it has synchronized
-		looking := a.Complete.Add(VouchFor) > st.began || s.Level.ClaimsPerServer && a.Polls
-		watchedByPartner := a.Agent != st.Agent && partner && looking && !(s.Level.FirmDoubt && src.hasLostToo(st, &a))
+		partner := !a.InMaintenance() && (a.informed() || a.Partner == proof.Apart) // a server that restarts is apart until it has synchronized
+		looking := a.Complete.Add(VouchFor) > st.began || a.Polls
+		watchedByPartner := a.Agent != st.Agent && partner && looking && !src.hasLostToo(st, &a)
 		if watchedByPartner || a.Agent == st.Agent && a.returning() {
 			return true
 		}
@@ -286,7 +284,7 @@ func (s *Set) NoteKept(src *Source, rec record.Record, e record.Packed) {
 	if x.until == 0 || !src.Lacks(e.Generation()) || e.Expiry() <= s.Clock {
 		return
 	}
-	if s.Level.FirmDoubt && src.Trust.LostUntil > s.Clock && x.began == record.Never && src.isEarlierLossOfPartner(rec, e, s.Clock) { // that loss has its doubt
+	if src.Trust.LostUntil > s.Clock && x.began == record.Never && src.isEarlierLossOfPartner(rec, e, s.Clock) { // that loss has its doubt
 		return
 	}
 	// A clock that was behind has made the lease look younger, and has been corrected. Without an agent, that could have cost unread leases too.

@@ -13,13 +13,13 @@ import (
 
 func TestDoubtLastsForTheConfiguredLeaseTime(t *testing.T) {
 	const week = 7 * 86400
-	s := storetest.NewProving()
+	s := storetest.NewDriver()
 	s.State("x", storetest.Run("a", 1), storetest.Host4("192.0.2.1", 1, s.Now-10_000))
 	s.Looked("x", "a", proof.None)
 	s.Now += 60_000
 	st := storetest.Run("a", 2)
 	s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", st)
-	s.EndStatementWith(storetest.Context(s.Store).Index+1, s.Now, "x", st.Epoch, store.StatementEnd{Dated: true, LongestLease: week})
+	s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", st.Epoch, store.StatementEnd{Dated: true, LongestLease: week})
 	if got := storetest.Sources(s.Store).ByName["x"].Trust.LostUntil - s.Now; got != week*1000 {
 		t.Errorf("in doubt for %d ms, want a week", got)
 	}
@@ -37,8 +37,7 @@ func TestDatabaseThatWasWipedUnseenKeepsItsLeases(t *testing.T) {
 		"one customer was deleted": {7, 2, 0, 0},
 		"no database":              {0, 30, 0, 0},
 	} {
-		s, epoch := storetest.NewProving(), uint64(0)
-		s.SetLevel(level.Pairs)
+		s, epoch := storetest.NewDriver(), uint64(0)
 		var leases []binding.Change
 		for i := range tc.had {
 			leases = append(leases, storetest.Grant6(1+i, s.Now))
@@ -63,8 +62,7 @@ func TestDatabaseThatWasWipedUnseenKeepsItsLeases(t *testing.T) {
 
 // TestNewestLeaseCountsAsMissing: a failover loses the leases of its last moments, and the operator decides by this number whether to forget them.
 func TestNewestLeaseCountsAsMissing(t *testing.T) {
-	s := storetest.NewProving()
-	s.SetLevel(level.Pairs)
+	s := storetest.NewDriver()
 	kept, lost := storetest.Grant6(1, s.Now), storetest.Grant6(2, s.Now)
 	s.State6("x", storetest.Run("a", 1), kept, lost)
 	s.Complete(storetest.Context(s.Store).Index+1, s.Now, []proof.Record{{Source: 1, Agent: "a", Complete: s.Now, Partner: proof.Shared, Database: 7, Runs: true}})
@@ -80,7 +78,7 @@ func resyncDated(s *storetest.Driver, st store.Statement, age uint32, changes ..
 	st.IPv4 = true
 	s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", st)
 	s.Send("x", st.Epoch, changes...)
-	s.EndStatementWith(storetest.Context(s.Store).Index+1, s.Now, "x", st.Epoch, store.StatementEnd{Dated: true, DataAge: age, LongestLease: 7200})
+	s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", st.Epoch, store.StatementEnd{Dated: true, DataAge: age, LongestLease: 7200})
 	s.Settle()
 }
 
@@ -88,7 +86,7 @@ func isInDoubt(s *storetest.Driver) bool { return s.Sources()[0].LostUntil > s.N
 
 func TestOnlyASourceThatHasHadALeaseCanLoseOne(t *testing.T) {
 	for _, hadOne := range []bool{false, true} {
-		s := storetest.NewProving()
+		s := storetest.NewDriver()
 		s.SetLevel(level.Max)
 		resyncDated(s, storetest.Run("a", 1), 0, storetest.PairPool())
 		if hadOne {
@@ -113,7 +111,7 @@ func TestFirstListsOfANewPairShowNoLoss(t *testing.T) {
 		"a single server has lost its file":  {second: "a", wantDoubt: true},
 		"the same, and its agent is renamed": {second: "b", isAlone: true, wantDoubt: true},
 	} {
-		s := storetest.NewProving()
+		s := storetest.NewDriver()
 		s.SetLevel(level.Max)
 		resyncDated(s, storetest.Run("a", 1), 0, storetest.PairPool(), storetest.Host4("192.0.2.1", 1, s.Now))
 		if tc.isAlone {
@@ -145,7 +143,7 @@ func TestPartnersAgentEndsASuspicion(t *testing.T) {
 		"it has not asked its server yet": {before: proof.Updated, apart: []string{"a"}},
 		"the file is new":                 {before: proof.Updated, lostFile: true, wantDoubt: true},
 	} {
-		s := storetest.NewProving()
+		s := storetest.NewDriver()
 		s.SetLevel(level.Max)
 		leases := []binding.Change{storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.2", 2, s.Now)}
 		resyncDated(s, storetest.Run("a", 1), 100, leases...)
@@ -174,7 +172,7 @@ func TestPartnersAgentEndsASuspicion(t *testing.T) {
 }
 
 func TestCopyWithTheSameEndIsNotMissing(t *testing.T) {
-	s := storetest.NewProving()
+	s := storetest.NewDriver()
 	s.SetLevel(level.Max)
 	granted, copied := storetest.Grant6(1, s.Now), storetest.Grant6(1, s.Now-1000)
 	copied.Binding.Valid++
@@ -191,7 +189,7 @@ func TestCopyWithTheSameEndIsNotMissing(t *testing.T) {
 }
 
 func TestOlderVersionsAtAllServersCountAsMissing(t *testing.T) {
-	s := storetest.NewProving()
+	s := storetest.NewDriver()
 	s.SetLevel(level.Max)
 	old, renewed := storetest.Grant6(1, s.Now-5000), storetest.Grant6(1, s.Now)
 	s.State6("x", storetest.Run("a", 1), renewed)
@@ -210,7 +208,7 @@ func TestOlderVersionsAtAllServersCountAsMissing(t *testing.T) {
 }
 
 func TestLostLeaseIsAnsweredWhileAllServersAreInMaintenance(t *testing.T) {
-	s := storetest.NewProving()
+	s := storetest.NewDriver()
 	s.SetLevel(level.Max)
 	s.State6("x", storetest.Run("a", 1), storetest.Grant6(1, s.Now))
 	s.Looked("x", "a", proof.None)
@@ -233,7 +231,7 @@ func TestWhichDoubtEndsWithRestoredData(t *testing.T) {
 		"the server has served alone":     {before: proof.Apart, wantDoubt: true},
 		"the agent knows of other leases": {before: proof.Updated, saysLost: true, wantDoubt: true},
 	} {
-		s := storetest.NewProving()
+		s := storetest.NewDriver()
 		s.SetLevel(level.Max)
 		lease := storetest.Host4("192.0.2.1", 1, s.Now)
 		resyncDated(s, storetest.Run("a", 1), 100, lease)
@@ -243,7 +241,7 @@ func TestWhichDoubtEndsWithRestoredData(t *testing.T) {
 		empty := storetest.Run("b", 3)
 		empty.IPv4 = true
 		s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", empty)
-		s.EndStatementWith(storetest.Context(s.Store).Index+1, s.Now, "x", empty.Epoch, store.StatementEnd{Dated: true, Lost: tc.saysLost, LongestLease: 7200})
+		s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", empty.Epoch, store.StatementEnd{Dated: true, Lost: tc.saysLost, LongestLease: 7200})
 		s.Settle()
 		if s.LookAfter(2000, "b"); !isInDoubt(s) {
 			t.Errorf("%s: no doubt without the file", name)
@@ -259,7 +257,7 @@ func TestWhichDoubtEndsWithRestoredData(t *testing.T) {
 // Only b gets a renewal, and then deletes the lease. The server of a restarts with the version that it has always had.
 func TestInheritedVersionShowsNoLoss(t *testing.T) {
 	for _, isRepeated := range []bool{false, true} {
-		s := storetest.NewProving()
+		s := storetest.NewDriver()
 		s.SetLevel(level.Max)
 		lease, renewal := storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.1", 1, s.Now)
 		resyncDated(s, storetest.Run("a", 1), 100, lease)
@@ -277,7 +275,7 @@ func TestInheritedVersionShowsNoLoss(t *testing.T) {
 }
 
 func TestLostLeaseStaysWhileNoAgentLooks(t *testing.T) {
-	s := storetest.NewProving()
+	s := storetest.NewDriver()
 	s.SetLevel(level.Max)
 	lease := storetest.Grant6(1, s.Now)
 	lifetime := binding.Time(lease.Binding.Valid) * 1000
@@ -295,7 +293,7 @@ func TestLostLeaseStaysWhileNoAgentLooks(t *testing.T) {
 }
 
 func TestResyncKeepsALeaseThatItsServersHaveShortened(t *testing.T) {
-	s := storetest.NewProving()
+	s := storetest.NewDriver()
 	s.SetLevel(level.Max)
 	a, b := storetest.Run("a", 1), storetest.Run("b", 2)
 	held, older := storetest.Grant6(1, s.Now), storetest.Grant6(1, s.Now-5000)
@@ -316,7 +314,7 @@ func TestResyncKeepsALeaseThatItsServersHaveShortened(t *testing.T) {
 
 // A lease from after the loss is missing for a moment, too. Its return says nothing about the data that was lost first.
 func TestLeaseFromAfterALossEndsNoDoubt(t *testing.T) {
-	s := storetest.NewProving()
+	s := storetest.NewDriver()
 	s.SetLevel(level.Max)
 	resyncDated(s, storetest.Run("a", 1), 100, storetest.Host4("192.0.2.1", 1, s.Now))
 	s.LookAlone(3, proof.None, "a")
@@ -335,7 +333,7 @@ func TestLeaseFromAfterALossEndsNoDoubt(t *testing.T) {
 // Both agents begin a new session at once, as after sources forget, and a lists an older version.
 func TestPartnerWithTheSameDataHasWatched(t *testing.T) {
 	for memory, wantDoubt := range map[uint64]bool{storetest.Run("b", 2).Memory: false, 9: true} {
-		s := storetest.NewProving()
+		s := storetest.NewDriver()
 		s.SetLevel(level.Max)
 		older, lease := storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.1", 1, s.Now)
 		resyncDated(s, storetest.Run("b", 2), 100, older)
@@ -353,7 +351,7 @@ func TestPartnerWithTheSameDataHasWatched(t *testing.T) {
 // Both servers are restored, and their agents are back within seconds. Only the first to list shows the older version.
 func TestQuickRestoreOfBothServers(t *testing.T) {
 	for _, hasPartnerWatched := range []bool{false, true} {
-		s := storetest.NewProving()
+		s := storetest.NewDriver()
 		s.SetLevel(level.Max)
 		older, lease := storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.1", 1, s.Now)
 		resyncDated(s, storetest.Run("b", 2), 100, older)
@@ -377,7 +375,7 @@ func TestQuickRestoreOfBothServers(t *testing.T) {
 // A clock was ahead, and has been corrected. Then the agent is away for a while.
 func TestRestoreAfterAClockWasAhead(t *testing.T) {
 	type leases = []binding.Change
-	now := storetest.NewProving().Now
+	now := storetest.NewDriver().Now
 	ahead, corrected := storetest.Host4("192.0.2.1", 1, now), storetest.Host4("192.0.2.1", 1, now-5000)
 	ahead.Binding.Stamp += 3000
 	aheadAgain, renewed, other := ahead, storetest.Host4("192.0.2.1", 1, now+20_000), storetest.Host4("192.0.2.2", 2, now-5000)
@@ -394,7 +392,7 @@ func TestRestoreAfterAClockWasAhead(t *testing.T) {
 		"the version dated ahead is back": {leases{corrected}, leases{aheadAgain}, true},
 		"a renewal may hide a restore":    {leases{ahead}, leases{renewed}, true},
 	} {
-		s := storetest.NewProving()
+		s := storetest.NewDriver()
 		s.SetLevel(level.Max)
 		resyncDated(s, storetest.Run("a", 1), 100, tc.before...)
 		s.LookAlone(3, proof.None, "a")
@@ -408,7 +406,7 @@ func TestRestoreAfterAClockWasAhead(t *testing.T) {
 // The first list of a restored pair replaces the stored version, so the second shows nothing.
 func TestPairIsRestoredToALeaseDatedAhead(t *testing.T) {
 	for _, first := range []string{"a", "b"} {
-		s := storetest.NewProving()
+		s := storetest.NewDriver()
 		s.SetLevel(level.Max)
 		resyncDated(s, storetest.Run("a", 1), 100, storetest.Host4("192.0.2.1", 1, s.Now))
 		resyncDated(s, storetest.Run("b", 2), 100, storetest.Host4("192.0.2.1", 1, s.Now))
@@ -441,7 +439,7 @@ func TestRestoreThatUndoesOnlyARelease(t *testing.T) {
 			"the partner is in maintenance":   {enders: []store.Statement{a}, forget: store.Forget{Agent: "b", Maintenance: true}},
 			"the partner has no agent":        {enders: []store.Statement{a}, forget: store.Forget{Agent: "b"}},
 		} {
-			s := storetest.NewProving()
+			s := storetest.NewDriver()
 			s.SetLevel(level.Max)
 			kept, released := storetest.Host4("192.0.2.1", 1, s.Now), storetest.Host4("192.0.2.2", 2, s.Now)
 			resyncDated(s, a, 100, kept, released)
@@ -468,7 +466,7 @@ func TestRestoreThatUndoesOnlyARelease(t *testing.T) {
 
 // The lists of a restored pair overlap. The second takes the generation that the first has just emptied.
 func TestRestoredServersListAtOnce(t *testing.T) {
-	s := storetest.NewProving()
+	s := storetest.NewDriver()
 	s.SetLevel(level.Max)
 	kept, older := storetest.Host4("192.0.2.2", 2, s.Now), storetest.Host4("192.0.2.1", 1, s.Now-60_000)
 	resyncDated(s, storetest.Run("b", 2), 100)
@@ -482,7 +480,7 @@ func TestRestoredServersListAtOnce(t *testing.T) {
 		s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", b)
 	}
 	s.Send("x", b.Epoch, kept, older)
-	s.EndStatementWith(storetest.Context(s.Store).Index+1, s.Now, "x", a.Epoch, store.StatementEnd{Dated: true, DataAge: 100})
+	s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", a.Epoch, store.StatementEnd{Dated: true, DataAge: 100})
 	if !isInDoubt(s) {
 		t.Error("no doubt")
 	}
@@ -494,7 +492,7 @@ func TestPartnerThatListsItsDataAgainHasWatched(t *testing.T) {
 		memory      uint64
 		isLeaseLost bool
 	}{"the same data": {storetest.Run("b", 2).Memory, false}, "all leases from other data": {9, false}, "other data without its lease": {9, true}} {
-		s := storetest.NewProving()
+		s := storetest.NewDriver()
 		s.SetLevel(level.Max)
 		older, lease := storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.1", 1, s.Now)
 		partner, partnersLease := storetest.Run("b", 2), storetest.Host4("192.0.2.2", 2, s.Now)
@@ -525,7 +523,7 @@ func TestLeaseThatRanOutByACorrectedClockShowsNoLoss(t *testing.T) {
 		"it still runs":              {30, 0, 0, true},
 		"the clock has gone too far": {30, 0, 60, true},
 	} {
-		s := storetest.NewProving()
+		s := storetest.NewDriver()
 		s.SetLevel(level.Max)
 		lease := storetest.Host4("192.0.2.1", 1, s.Now)
 		lease.Binding.LastTransaction -= binding.Time(lease.Binding.Valid-tc.left-60) * 1000
@@ -536,7 +534,7 @@ func TestLeaseThatRanOutByACorrectedClockShowsNoLoss(t *testing.T) {
 		st := storetest.Run("a", 2)
 		s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", st)
 		end := store.StatementEnd{Now: uint32(s.Now/1000) + tc.ahead, Dated: true, DataAge: 100_000, LongestLease: 7200}
-		s.EndStatementWith(storetest.Context(s.Store).Index+1, s.Now, "x", st.Epoch, end)
+		s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", st.Epoch, end)
 		s.Restart(t)
 		if s.Settle(); isInDoubt(s) != tc.wantDoubt {
 			t.Errorf("%s: in doubt: %v", name, !tc.wantDoubt)
@@ -548,7 +546,7 @@ func TestLeaseThatRanOutByACorrectedClockShowsNoLoss(t *testing.T) {
 func TestRestoreOfBothServersInTurns(t *testing.T) {
 	for _, order := range [][2]string{{"a", "b"}, {"b", "a"}} {
 		for _, areBothRestored := range []bool{false, true} {
-			s := storetest.NewProving()
+			s := storetest.NewDriver()
 			s.SetLevel(level.Max)
 			old, newest := storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.2", 2, s.Now)
 			resyncDated(s, storetest.Run("a", 1), 100, old, newest)
@@ -575,7 +573,7 @@ func TestRestoreOfBothServersBesideRunningAgents(t *testing.T) {
 		outage            binding.Time
 		wantDoubt         bool
 	}{{false, 20_000, false}, {true, 20_000, true}, {true, 100, false}} {
-		s := storetest.NewProving()
+		s := storetest.NewDriver()
 		s.SetLevel(level.Max)
 		old, newest := storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.2", 2, s.Now)
 		first, second := storetest.Run("a", 1), storetest.Run("b", 2)

@@ -8,7 +8,7 @@ import (
 )
 
 // A server stops counting only when an operator says so: for maintenance, or for good. Nothing then waits for its agent, and it has no claims.
-// Any sign of life ends the maintenance: a resync or a lease from its agent, or new contact with its partner. From format level 11 on.
+// Any sign of life ends the maintenance: a resync or a lease from its agent, or new contact with its partner.
 
 // InMaintenance reports whether an operator has said that the agent's server does not count.
 func (a *Agent) InMaintenance() bool { return a.maintenance != 0 }
@@ -36,9 +36,7 @@ func (s *Set) BeginMaintenance(src *Source, name string) {
 // declarePartnerGone records an operator's decision that the source need not wait for a partner server that has no agent.
 func (s *Set) declarePartnerGone(c *completeness) {
 	c.partnerGone = true
-	if s.Level.ClaimsPerServer {
-		c.goneSince = s.Clock
-	}
+	c.goneSince = s.Clock
 }
 
 func (src *Source) hasResyncOf(agent string) bool {
@@ -65,7 +63,7 @@ func (c *completeness) regainsContact(agent string, p proof.Partner) bool {
 // lacks a partner any more.
 func (s *Set) mayBeContactOf(src *Source, a *Agent, reporter string) bool {
 	isOtherPartner := func(b Agent) bool { return b.hadUpdates && b.Agent != a.Agent && b.Agent != reporter }
-	if !s.Level.SignsPerServer || a.Agent == reporter || !slices.ContainsFunc(src.Proof.agents, isOtherPartner) {
+	if a.Agent == reporter || !slices.ContainsFunc(src.Proof.agents, isOtherPartner) {
 		return true
 	}
 	lacksPartner := func(b Agent) bool {
@@ -107,12 +105,11 @@ func (s *Set) noteContact(src *Source, r *proof.Record) bool {
 	c := &src.Proof
 	regains := c.regainsContact(r.Agent, r.Partner)
 	certain := *r
-	if s.Level.SparesDoubt { // cluster time may run a tenth fast, and then an old contact seems ever later
-		certain.Contact -= max(s.Clock-r.Contact-MarkAfter, 0) / 10 // a new one counts in full, or a quick return would be missed
-	}
+	// Cluster time may run a tenth fast, and then an old contact seems ever later.
+	certain.Contact -= max(s.Clock-r.Contact-MarkAfter, 0) / 10 // a new one counts in full, or a quick return would be missed
 	for _, a := range c.agents {
 		mayHideNewer := len(c.agents) > 2 && s.Clock >= a.maintenance.Add(VouchFor) // a server with several partners reports its oldest contact
-		isFromBefore := s.Level.SparesDoubt && r.Contact != 0 && r.Contact < a.maintenance && !mayHideNewer
+		isFromBefore := r.Contact != 0 && r.Contact < a.maintenance && !mayHideNewer
 		isNewContact := regains && !isFromBefore && a.InMaintenance() && s.mayBeContactOf(src, &a, r.Agent)
 		if isNewContact || (a.InMaintenance() && c.wasHeard(&a, &certain)) {
 			s.EndMaintenance(src, a.Agent)

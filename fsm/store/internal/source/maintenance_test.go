@@ -21,7 +21,7 @@ func TestAServerInMaintenanceCountsAgainAtAnySignOfLife(t *testing.T) {
 		"contact": func(s *storetest.Driver, _ store.Statement) { s.LookAfter(0, "a") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			lease := storetest.Host4(storetest.PairAddress, 1, storetest.NewProving().Now-60_000)
+			lease := storetest.Host4(storetest.PairAddress, 1, storetest.NewDriver().Now-60_000)
 			s, a, b := storetest.NewPair(storetest.PairPool(), lease)
 			s.Forget(storetest.Context(s.Store).Index+1, s.Now, "x", store.Forget{Agent: "b", Maintenance: true})
 			stopped := s.Now
@@ -88,8 +88,7 @@ func TestMaintenanceEndsIfNobodyHasNoticedTheStop(t *testing.T) {
 			t.Errorf("hub %v: b does not count, although a has heard it", hub)
 		}
 	}
-	s := storetest.NewProving()
-	s.SetLevel(level.Pairs)
+	s := storetest.NewDriver()
 	s.State("x", storetest.Run("a", 1), storetest.PairPool())
 	s.HeardPartnerAt("a", s.Now)
 	stopped := s.Now
@@ -113,7 +112,7 @@ func TestABackupServerStaysInMaintenanceWhileThePairWorks(t *testing.T) {
 }
 
 func TestAServerThatIsDeclaredDownAtItsPartnerDoesNotCount(t *testing.T) {
-	lease := storetest.Host4(storetest.PairAddress, 1, storetest.NewProving().Now)
+	lease := storetest.Host4(storetest.PairAddress, 1, storetest.NewDriver().Now)
 	s, a, _ := storetest.NewPair(storetest.PairPool(), lease)
 	s.Looked("x", "b", proof.Apart) // its agent has seen it stop
 	s.Send("x", a.Epoch, s.EndOf(lease, binding.Released))
@@ -143,7 +142,7 @@ func TestARetiredSourceKeepsItsLeasesAndLeavesNoDoubt(t *testing.T) {
 }
 
 func TestAgentsGetTheNamesOfTheirServers(t *testing.T) {
-	lease := storetest.Host4(storetest.PairAddress, 1, storetest.NewProving().Now)
+	lease := storetest.Host4(storetest.PairAddress, 1, storetest.NewDriver().Now)
 	s, _, _ := storetest.NewPair(storetest.PairPool(), lease)
 	for i, step := range []struct{ agent, host, replaces, want string }{
 		{"one", "a", "", "b one "},      // on the same host
@@ -170,7 +169,7 @@ func TestAgentsGetTheNamesOfTheirServers(t *testing.T) {
 }
 
 func TestAServerThatReturnsEmptyBesideItsPartnerLeavesNoDoubt(t *testing.T) {
-	s, _, _ := storetest.NewPair(storetest.PairPool(), storetest.Host4("192.0.2.11", 1, storetest.NewProving().Now))
+	s, _, _ := storetest.NewPair(storetest.PairPool(), storetest.Host4("192.0.2.11", 1, storetest.NewDriver().Now))
 	s.Now += 60_000
 	s.Looked("x", "a", proof.Apart)
 	s.State("x", storetest.Run("b", 3), storetest.PairPool())
@@ -179,7 +178,7 @@ func TestAServerThatReturnsEmptyBesideItsPartnerLeavesNoDoubt(t *testing.T) {
 }
 
 func TestAPrefixThatOnlyAServerInMaintenanceHasIsNotLost(t *testing.T) {
-	now := storetest.NewProving().Now
+	now := storetest.NewDriver().Now
 	early, late := storetest.Grant6(1, now), storetest.Grant6(2, now)
 	s, a, _ := storetest.NewPair(early, late)
 	s.LookAfter(6000, "a", "b")
@@ -205,7 +204,6 @@ func TestOnlyASignOfItsOwnEndsAMaintenance(t *testing.T) {
 		"hub":                     {storetest.Subnet4("m", "10.0.0.0/16", "10.0.0.0/17"), proof.Updated, "b", true},
 	} {
 		s, _, _ := storetest.NewPair(storetest.PairPool())
-		s.SetLevel(level.Outages)
 		s.State("x", storetest.Run("c", 3), c.pool)
 		s.Looked("x", "c", c.partner)
 		s.Forget(storetest.Context(s.Store).Index+1, s.Now, "x", store.Forget{Agent: c.down, Maintenance: true})

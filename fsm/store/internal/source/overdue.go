@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/internal/proof"
 )
@@ -102,17 +101,15 @@ func (s *Set) noteCut(src *Source, r *proof.Record) {
 	for _, a := range c.agents {
 		if a.Agent != r.Agent && a.Partner == proof.Updated && c.awaited(&a) && a.Complete < s.Clock-MarkAfter {
 			c.edit(a.Agent).Partner = proof.Apart
-			if s.Level.KeepsNewer {
-				c.edit(a.Agent).copiedUntil = a.Contact
-			}
+			c.edit(a.Agent).copiedUntil = a.Contact
 		}
 	}
 }
 
-// KeepsLostUntil returns when a lease runs out if its client renewed it just before the server lost its data. That concerns missing leases and,
-// from format level 13 on, all whose last known transaction is older than the loss. It returns 0 for any other lease.
-func (src *Source) KeepsLostUntil(at *level.Switches, gen uint8, transaction binding.Time, valid uint32) binding.Time {
-	if src.Proof.lostAt == 0 || !src.Lacks(gen) && !(at.KeepsLost && transaction < src.Proof.lostAt) {
+// KeepsLostUntil returns when a lease runs out if its client renewed it just before the server lost its data. That concerns missing leases, and
+// all whose last known transaction is older than the loss. It returns 0 for any other lease.
+func (src *Source) KeepsLostUntil(gen uint8, transaction binding.Time, valid uint32) binding.Time {
+	if src.Proof.lostAt == 0 || (!src.Lacks(gen) && transaction >= src.Proof.lostAt) {
 		return 0
 	}
 	return src.Proof.lostAt + binding.Time(valid)*1000
@@ -153,7 +150,7 @@ type waiting struct {
 // waitingSources returns, for each source, what readers need to compute Entry.GraceUntil. It returns nil if no lease can be overdue.
 func (s *Set) waitingSources() []waiting {
 	mayBeOverdue := func(src *Source) bool {
-		hasLost := s.Level.KeepsNewer && src.Proof.lostAt != 0
+		hasLost := src.Proof.lostAt != 0
 		return (s.Grace > 0 || src.Proof.awaitedSince != 0) && (hasLost || src.ProvenUntil() != record.Never)
 	}
 	if !slices.ContainsFunc(s.All, mayBeOverdue) {
@@ -176,9 +173,9 @@ func (v *View) GraceUntil(p record.Packed, e *binding.Entry) binding.Time {
 	if ends && (waits(e.Source) || p.HasOtherClaims() && waits(p.FirstClaimSource())) {
 		return v.sources[e.Source-1].GraceEnd(expiry, v.Grace)
 	}
-	if lost := v.sources[e.Source-1].KeepsLostUntil(&v.Level, p.Generation(), e.LastTransaction, e.Valid); ends && lost > expiry {
+	if lost := v.sources[e.Source-1].KeepsLostUntil(p.Generation(), e.LastTransaction, e.Valid); ends && lost > expiry {
 		graceEnd := max(expiry, v.sources[e.Source-1].Proof.graceBegan) + v.Grace
-		if v.Level.FirmDoubt && v.waiting[e.Source-1].until < min(lost, v.Clock-MarkAfter) { // no agent shows whether it was renewed since
+		if v.waiting[e.Source-1].until < min(lost, v.Clock-MarkAfter) { // no agent shows whether it was renewed since
 			return graceEnd
 		}
 		return min(lost, graceEnd)

@@ -11,25 +11,16 @@ import (
 // Reporter is the session whose changes are being applied.
 type Reporter struct {
 	*Source
-	Resync         *resync // the session's newest resync; nil if it has made none
-	Generation     uint8   // the generation that its reports get
-	Session        uint32  // the session in 32 bits, for ends to store
-	awaitsResync   bool    // whether it has made no resync yet, although the source's agents make them
-	notesExpiry    bool    // see repeats.firstExpiry
-	keepsExpiry    bool    // whether that is noted at the reporter's own generation
-	comparesHosts  bool    // see mayReplace
-	sparesHeirs    bool    // whether the version of an inherited lease says nothing about its owner
-	skipsNewLeases bool    // see isNewSinceRestart
-	clock          binding.Time
+	Resync       *resync // the session's newest resync; nil if it has made none
+	Generation   uint8   // the generation that its reports get
+	Session      uint32  // the session in 32 bits, for ends to store
+	awaitsResync bool    // whether it has made no resync yet, although the source's agents make them
+	clock        binding.Time
 }
 
 // ReporterOf returns the session of a source with this epoch.
 func (s *Set) ReporterOf(src *Source, epoch uint64) Reporter {
-	by := Reporter{Source: src, Generation: src.DefaultGeneration, Session: sessionOf(epoch), comparesHosts: s.Level.SignsPerServer,
-		notesExpiry: s.Level.SparesReplaced, keepsExpiry: s.Level.EndsPresumedSoon, sparesHeirs: s.Level.SparesDoubt, skipsNewLeases: s.Level.FirmDoubt, clock: s.Clock}
-	if !s.Level.ResyncsPerSession {
-		return by
-	}
+	by := Reporter{Source: src, Generation: src.DefaultGeneration, Session: sessionOf(epoch), clock: s.Clock}
 	by.Resync = src.newestResync(epoch)
 	if by.Resync != nil {
 		by.Generation = by.Resync.gen
@@ -104,7 +95,7 @@ func (by *Reporter) NoteRepeated(old *record.Entry, e *record.Entry) {
 	}
 	if len(by.Proof.agents) > 1 {
 		if of := by.resyncOf(old.Generation); of != nil {
-			by.Proof.mayReplace(by.Resync.Agent, of.Agent, by.comparesHosts)
+			by.Proof.mayReplace(by.Resync.Agent, of.Agent)
 		}
 	}
 	p := &by.Resync.repeated[old.Generation]
@@ -114,7 +105,7 @@ func (by *Reporter) NoteRepeated(old *record.Entry, e *record.Entry) {
 		p.wentBack, by.Proof.wentBack = true, by.Proof.wentBack || by.hasReported(old)
 	case d < 0:
 		p.wentBack = true
-		if by.sparesHeirs && old.IsInherited() { // only its partner has had the newer version
+		if old.IsInherited() { // only its partner has had the newer version
 			return
 		}
 		if of := by.resyncOf(old.Generation); len(by.Proof.agents) > 0 && of != nil && !of.isOfOtherAgent(by.Resync.Agent) {
@@ -125,15 +116,12 @@ func (by *Reporter) NoteRepeated(old *record.Entry, e *record.Entry) {
 		// A lease that this session reported after its previous resync proves nothing: the server may have granted it after losing the
 		// others. This does not apply to an earlier session, which would have made a resync at any restart of the server.
 		if of := by.resyncOf(old.Generation); of != nil && of.Epoch == by.Resync.Epoch {
-			if of.mayHaveBegunBefore(old) || (by.skipsNewLeases && old.IPv4() && by.isNewSinceRestart(by.Resync, of, old)) {
+			if of.mayHaveBegunBefore(old) || (old.IPv4() && by.isNewSinceRestart(by.Resync, of, old)) {
 				return
 			}
 		}
-		if by.notesExpiry && old.Valid != binding.Infinity {
-			first := &p.firstExpiry
-			if by.keepsExpiry { // the old generation becomes empty, and a partner's resync may reset it
-				first = &by.Resync.repeated[by.Generation].firstExpiry
-			}
+		if old.Valid != binding.Infinity {
+			first := &by.Resync.repeated[by.Generation].firstExpiry // the old generation becomes empty, and a partner's resync may reset it
 			*first = earlierStamp(*first, old.Stamp+old.Valid)
 		}
 		stamp := old.Stamp

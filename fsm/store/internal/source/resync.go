@@ -15,10 +15,10 @@ type ResyncBegin struct {
 	Memory uint64 // a number that changes when the DHCP server may have lost leases; 0 if unknown
 	Links  bool   // whether the resync includes the source's link definitions
 	All    bool   // whether the resync lists all leases of the source; then unlisted leases end, even if another agent sent them
-	Once   bool   // whether the resync comes from a command that runs once, so no running agent is expected; from format level 9 on
-	IPv4   bool   // whether the source is known to be a DHCPv4 server, even if the resync has no leases; from format level 9 on
-	Copy   bool   // whether the server goes on granting leases after a command has sent this list; from format level 10 on
-	Host   string // name of the agent's host, if Agent is the name of its server; from format level 11 on
+	Once   bool   // whether the resync comes from a command that runs once, so no running agent is expected
+	IPv4   bool   // whether the source is known to be a DHCPv4 server, even if the resync has no leases
+	Copy   bool   // whether the server goes on granting leases after a command has sent this list
+	Host   string // name of the agent's host, if Agent is the name of its server
 }
 
 func (b *ResyncBegin) isOfCommand() bool { return b.Once || isCommandEpoch(b.Epoch) }
@@ -49,7 +49,7 @@ type repeats struct {
 	wentBack      bool   // the resync had an older version of a known lease: so the server may also have lost other leases of that time
 	existedBefore bool   // whether the generation had bindings when the resync began
 	stamp         uint32 // seconds modulo 2^32
-	firstExpiry   uint32 // the earliest expiry of those that it repeated unchanged, like a stamp; 0: none. From format level 13 on
+	firstExpiry   uint32 // the earliest expiry of those that it repeated unchanged, like a stamp; 0: none
 }
 
 // covers reports whether the resync proves that an omitted lease with this stamp has ended: the server certainly had the lease, and has
@@ -131,11 +131,11 @@ func (src *Source) renewGenerations(done map[uint64]bool) {
 // ResyncEnd holds information about the DHCP server. A source sends this information at the end of a resync.
 type ResyncEnd struct {
 	Now     uint32 // the latest time that the server's clock has shown, in seconds modulo 2^32; 0: not known
-	Dated   bool   // whether DataAge is known; from format level 9 on
+	Dated   bool   // whether DataAge is known
 	DataAge uint32 // minimum age of the server's lease data, in seconds
 
-	LongestLease uint32 // the longest finite lease time of the server's configuration, in seconds; 0: not known. From format level 10 on
-	Lost         bool   // whether the agent knows that the server has lost leases that were never sent. From format level 10 on; in DHCPv6 from 13
+	LongestLease uint32 // the longest finite lease time of the server's configuration, in seconds; 0: not known
+	Lost         bool   // whether the agent knows that the server has lost leases that were never sent
 }
 
 // hasOpenResync reports whether a resync of the source is open. An unfinished resync does not count once the same agent has ended a later one.
@@ -173,21 +173,18 @@ func (src *Source) HasResyncedSince(agent string, gen uint8, t binding.Time) boo
 
 // NoteFeeder records who begins a resync.
 func (s *Set) NoteFeeder(src *Source, begin *ResyncBegin) {
-	src.Trust.recalled = s.Level.SparesDoubt && src.Family == binding.IPv4 && src.Trust.longest == 0
+	src.Trust.recalled = src.Family == binding.IPv4 && src.Trust.longest == 0
 	if !begin.Once && src.Trust.Vouched == record.Never {
 		src.Trust.Vouched = s.Clock // an agent takes over from a command
 	}
-	if !s.Level.Proofs {
-		return
-	}
 	s.emitInterruption(src, begin)
-	if s.Level.ClaimsPerServer && isAgentEpoch(begin.Epoch) {
+	if isAgentEpoch(begin.Epoch) {
 		s.greetAgent(src, begin.Agent, begin.Host)
 	}
 	s.expect(src, begin)
 	for _, old := range src.Proof.agents {
 		if !src.hasLeasesOf(old.Agent) {
-			src.Proof.mayReplace(begin.Agent, old.Agent, s.Level.SignsPerServer)
+			src.Proof.mayReplace(begin.Agent, old.Agent)
 		}
 	}
 }
@@ -211,10 +208,9 @@ func (s *Set) OpenResync(src *Source, begin ResyncBegin, lastChange uint64) {
 		seen[gen].existedBefore = n > 0
 	}
 	untouched := map[uint64]bool{}
-	if s.Level.ManyServers { // if each resync renewed all sessions, n servers would need n*n/2 generations
-		for i := range src.resyncs { // the newest resync of a session decides
-			untouched[src.resyncs[i].Epoch] = !begin.mayEndLeasesOf(&src.resyncs[i])
-		}
+	// If each resync renewed all sessions, n servers would need n*n/2 generations.
+	for i := range src.resyncs { // the newest resync of a session decides
+		untouched[src.resyncs[i].Epoch] = !begin.mayEndLeasesOf(&src.resyncs[i])
 	}
 	untouched[begin.Epoch] = true
 	src.renewGenerations(untouched)
@@ -244,11 +240,11 @@ func (s *Set) CloseResync(src *Source, epoch uint64, end ResyncEnd) bool {
 		s.noteWatch(src, st.Agent, proof.Watching)
 	}
 	src.beginSweep()
-	linksAreAgents := s.Level.Proofs && src.Family == binding.IPv4 && st.Agent != ""
+	linksAreAgents := src.Family == binding.IPv4 && st.Agent != ""
 	if st.Links && (linksAreAgents || !src.isSendingLinks(st.began)) {
 		s.retireLinks(src, src.sweptBy(&st.ResyncBegin))
 	}
-	c := comparison{agent: st.Agent, before: st.began - OnTheWay, countsOlder: s.Level.KeepsNewer}
+	c := comparison{agent: st.Agent, before: st.began - OnTheWay}
 	if a := src.Proof.agent(st.Agent); a != nil && a.followsLog() { // no lease is on its way into a log, and a failover loses the newest
 		c.before = st.began + 1
 	}
@@ -259,24 +255,20 @@ func (s *Set) CloseResync(src *Source, epoch uint64, end ResyncEnd) bool {
 // judgeResync decides at the end of the resync st which leases the sweep ends, and whether the server has lost data.
 func (s *Set) judgeResync(src *Source, st *resync, end ResyncEnd) {
 	ipv4 := src.Family == binding.IPv4
-	if s.Level.Proofs && ipv4 && st.Once && st.All {
+	if ipv4 && st.Once && st.All {
 		src.Trust.endDoubt()
 	}
 	if st.All || len(src.Proof.agents) == 1 { // its only server no longer has them
 		s.contests.removeBefore(src.Number, st.began)
 	}
 	src.reviewLoss()
-	if s.Level.ClaimsPerServer && src.wasWiped(st) || s.Level.KeepsLost && end.Lost && st.Memory != 0 {
+	if src.wasWiped(st) || end.Lost && st.Memory != 0 {
 		src.separateMemory(st)
 	}
 	judged := src.judgedUpTo(st.Agent)
 	s.setSweepRules(src, st, end.Now)
-	awaitsPartner := s.Level.FirmDoubt && ipv4 && src.mayHaveLeftTogether(st)
+	awaitsPartner := ipv4 && src.mayHaveLeftTogether(st)
 	switch {
-	case !s.Level.Proofs:
-		if ipv4 {
-			s.judgeTrust(src, st, end)
-		}
 	case st.Once && st.All && !st.Copy:
 		src.Proof.Pushed, src.Proof.agents = true, nil
 		if ipv4 {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
-	"github.com/leasehold/leasehold/fsm/store/internal/source"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 )
 
@@ -30,7 +29,7 @@ func TestServerWhoseClockWasSetForward(t *testing.T) {
 			for epoch := range uint64(2) {
 				s.BeginStatement(storetest.Context(s.Store).Index, s.Clock, "kea", store.Statement{Epoch: 2 + epoch, Agent: "a", Memory: memory})
 				s.Say(2+epoch, [2]int{3, 950})
-				s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 2+epoch, tc.now)
+				s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 2+epoch, store.StatementEnd{Now: tc.now})
 				if got := s.Settle(); got != tc.want {
 					t.Errorf("memory %d, server's clock %d: %s are there, want %s", memory, tc.now, got, tc.want)
 				}
@@ -60,7 +59,7 @@ func TestCompleteListBesideAnAgent(t *testing.T) {
 		s.Apply(store.Batch{Index: storetest.Context(s.Store).Index, Clock: s.Clock, Source: "kea", Epoch: 1, Changes: []binding.Change{{Event: binding.Upsert, Binding: binding.Binding{
 			Kind: binding.PD, Prefix: storetest.Delegated(3), DUID: []byte("client 9"), Valid: 7200, Stamp: 910, LastTransaction: 910_000}}}})
 		s.Say(2, [2]int{1, 500}, [2]int{2, 500}, [2]int{3, 500}, [2]int{4, 400})
-		s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 2, 0)
+		s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 2, store.StatementEnd{})
 		if got := s.Holds(); got != "[2@900 3@910 4@400]" {
 			t.Errorf("agent with a statement %v: %s are there", listed, got)
 		}
@@ -107,7 +106,7 @@ func TestFailoverInTheMiddleOfAStatement(t *testing.T) {
 	s.BeginStatement(storetest.Context(s.Store).Index, s.Clock, "kea", sql)
 	s.Say(1, [2]int{1, 900}, [2]int{2, 1000})
 	s.Say(1, [2]int{3, 1000})
-	s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 1, 0)
+	s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 1, store.StatementEnd{})
 	for range 3 {
 		s.Clock += 60_000
 		if got := s.List(sql, [2]int{1, 900}, [2]int{3, 1000}); got != "[1 2 3]" {
@@ -124,8 +123,8 @@ func TestLostLeasesLast(t *testing.T) {
 	s.List(a, [2]int{1, 500}, [2]int{2, 500}, [2]int{3, 500})
 	a.Memory = 11
 	s.List(a)
-	if got := s.Comparisons("kea"); len(got) != 1 || got[0].Missing != 0 {
-		t.Errorf("%+v: what came a moment ago may be on its way", got)
+	if got := s.Comparisons("kea"); len(got) != 1 || got[0].Missing != 3 {
+		t.Errorf("%+v, want 3 missing: its own leases cannot be on their way to it", got)
 	}
 	s.Clock += 60_000
 	s.List(a, [2]int{1, 1010})
@@ -187,7 +186,7 @@ func TestStatementsThatEndTogether(t *testing.T) {
 // and each is told of the other.
 func TestStrangersUnderOneName(t *testing.T) {
 	s := storetest.NewServer(t)
-	a, b := store.Statement{Epoch: 1, Agent: "a", Memory: 10}, store.Statement{Epoch: 2, Agent: "b", Memory: 20}
+	a, b := storetest.Run("a", 1), storetest.Run("b", 2)
 	for range 3 {
 		s.List(a, [2]int{1, 500}, [2]int{2, 500})
 		if got := s.List(b, [2]int{3, 500}, [2]int{4, 400}); got != "[1 2 3 4]" {
@@ -201,8 +200,8 @@ func TestStrangersUnderOneName(t *testing.T) {
 	if got := fmt.Sprint(s.Comparisons("kea")); got != "[{a 0 0 [{b 2}]} {b 0 0 [{a 2}]}]" {
 		t.Errorf("comparisons %s", got)
 	}
-	s.Say(2, [2]int{1, 300}) // b has an old lease of the address, from before
-	s.Say(2, [2]int{2, 700})
+	s.Say(b.Epoch, [2]int{1, 300}) // b has an old lease of the address, from before
+	s.Say(b.Epoch, [2]int{2, 700})
 	if got := s.List(b, [2]int{2, 700}); got != "[1 2]" {
 		t.Errorf("%s are there", got)
 	}
@@ -245,14 +244,20 @@ func TestStatementsInSnapshots(t *testing.T) {
 			s.BeginStatement(storetest.Context(s.Store).Index, s.Clock, "kea", store.Statement{Epoch: 3, Agent: "a"})
 		},
 		func(s *storetest.Server) { s.Say(3, [2]int{3, 501}) },
-		func(s *storetest.Server) { s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 3, 1001) },
+		func(s *storetest.Server) {
+			s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 3, store.StatementEnd{Now: 1001})
+		},
 		func(s *storetest.Server) { s.Maintain(storetest.Context(s.Store).Index, s.Clock, 1) },
-		func(s *storetest.Server) { s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 2, 0) },
+		func(s *storetest.Server) {
+			s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 2, store.StatementEnd{})
+		},
 		func(s *storetest.Server) {
 			s.BeginStatement(storetest.Context(s.Store).Index, s.Clock, "kea", store.Statement{Epoch: 4, All: true})
 		},
 		func(s *storetest.Server) { s.Say(1, [2]int{5, 600}) },
-		func(s *storetest.Server) { s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 4, 0) },
+		func(s *storetest.Server) {
+			s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 4, store.StatementEnd{})
+		},
 		func(s *storetest.Server) { s.Settle() },
 	}
 	write := func(s *store.Store) []byte {
@@ -278,7 +283,6 @@ func TestStatementsInSnapshots(t *testing.T) {
 		if err != nil {
 			t.Fatalf("after step %d: %v", i, err)
 		}
-		storetest.SetServerRules(restored)
 		there := &storetest.Server{Store: restored, T: t, Clock: whole.Clock}
 		here, err := store.Restore(bytes.NewReader(snapshot))
 		if err != nil || !bytes.Equal(write(here), snapshot) {
@@ -303,6 +307,7 @@ func TestStatementsComeRound(t *testing.T) {
 	if s.Len() != 600 || len(storetest.Sources(s.Store).ByName["kea"].Resyncs()) > 256 {
 		t.Errorf("%d bindings, %d statements", s.Len(), len(storetest.Sources(s.Store).ByName["kea"].Resyncs()))
 	}
+	s.Settle() // ticks merge the generations
 	s.List(store.Statement{Epoch: 1000, Agent: "a", All: true}, [2]int{7, 500})
 	if s.Len() != 1 {
 		t.Errorf("%d bindings are left", s.Len())
@@ -316,13 +321,13 @@ func TestSweepOfMergedStatements(t *testing.T) {
 	s.List(a, [2]int{1000, 500}, [2]int{1001, 500})
 	s.BeginStatement(storetest.Context(s.Store).Index, s.Clock, "kea", a)
 	s.Say(1, [2]int{1001, 500})
-	s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 1, 0)
+	s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 1, store.StatementEnd{})
 	for i := range 300 {
 		s.BeginStatement(storetest.Context(s.Store).Index, s.Clock, "kea", store.Statement{Epoch: uint64(i + 2), Agent: "a"})
 		s.Say(uint64(i+2), [2]int{i, 500})
 	}
-	if !slices.ContainsFunc(storetest.Sources(s.Store).ByName["kea"].Resyncs(), func(x source.Resync) bool { return x.Agent == source.SeveralAgents }) {
-		t.Fatal("nothing was merged")
+	if storetest.Sources(s.Store).ByName["kea"].NewestResync(301) != nil {
+		t.Fatal("the generations have not run out")
 	}
 	if left := storetest.Numbers(s.Settle()); len(left) < 301 || !slices.Contains(left, 1001) {
 		t.Errorf("%d leases are left of 301 that nobody has ended", len(left))
@@ -343,10 +348,10 @@ func TestAgentThatDiedWithinAStatement(t *testing.T) {
 		{func() { begin(1, "a") }, true},
 		{func() { begin(2, "b") }, true},
 		{func() { begin(3, "a") }, true},
-		{func() { s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 3, 0) }, true}, // b's
-		{func() { s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 2, 0) }, false},
+		{func() { s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 3, store.StatementEnd{}) }, true}, // b's
+		{func() { s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 2, store.StatementEnd{}) }, false},
 		{func() { begin(2, "b") }, true},
-		{func() { s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 2, 0) }, false},
+		{func() { s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 2, store.StatementEnd{}) }, false},
 	} {
 		step.do()
 		if got := s.Sources()[0].Resyncing; got != step.want {

@@ -31,7 +31,9 @@ type Set struct {
 }
 
 // NewSet returns a set without sources.
-func NewSet(c *Context) *Set { return &Set{Context: c, ByName: map[string]*Source{}} }
+func NewSet(c *Context) *Set {
+	return &Set{Context: c, ByName: map[string]*Source{}, Grace: binding.Time(formerGrace.Milliseconds())}
+}
 
 // Source is what is known of one source of leases: a DHCP server, or several that share their leases.
 type Source struct {
@@ -47,7 +49,6 @@ type Source struct {
 	resyncs           []resync     // in the order of their begins. Views share the slice, so clone it before a change
 	DefaultGeneration uint8        // the generation of sessions that have made no resync
 	Resyncing         bool         // whether a resync is open
-	ResyncHasLinks    bool         // below format level 6: whether that resync includes the links
 	LastResync        binding.Time // when the newest resync ended
 
 	Sweeping   bool

@@ -44,7 +44,7 @@ func (s *Set) setSweepRules(src *Source, st *resync, now uint32) {
 			*x = sweepRule{all: true}
 		case of != nil && of.Memory == st.Memory && st.Memory != 0 && !of.lost:
 			reached := now
-			if s.Level.SparesReplaced && of.Epoch != st.Epoch {
+			if of.Epoch != st.Epoch {
 				reached = furthestUnseen(st, int(n), now)
 			}
 			if latest := s.noteClock(of, reached); !x.all {

@@ -55,7 +55,7 @@ func (v *View) sourceNamed(name string) *Source { return v.trust().byName[name] 
 // See store.View.Completeness for details.
 func (v *View) Completeness(name string, isLeased func(netip.Addr) bool) (status proof.Status, ok bool) {
 	src := v.sourceNamed(name)
-	if src == nil || !v.Level.Proofs {
+	if src == nil {
 		return status, false
 	}
 	c := &src.Proof
@@ -98,10 +98,7 @@ func (v *View) Stating(name string, epoch uint64, within time.Duration) bool {
 	}
 	src := &v.sources[i]
 	st := src.newestResync(epoch)
-	if st == nil {
-		return len(src.resyncs) == 0 && src.Resyncing
-	}
-	return st.Open && v.Clock.Sub(st.began) < within
+	return st != nil && st.Open && v.Clock.Sub(st.began) < within
 }
 
 // HasBegun reports whether the source's session with this epoch has begun a resync.
@@ -135,7 +132,7 @@ func (v *View) Agents(name string) (agents []string) {
 		return nil
 	}
 	for _, st := range v.sources[i].resyncs {
-		if a := v.sources[i].Proof.agent(st.Agent); v.Level.ClaimsPerServer && isAgentEpoch(st.Epoch) && (a == nil || a.InMaintenance()) {
+		if a := v.sources[i].Proof.agent(st.Agent); isAgentEpoch(st.Epoch) && (a == nil || a.InMaintenance()) {
 			continue
 		}
 		if st.Agent != "" && st.Agent != severalAgents && !st.All {

@@ -12,7 +12,7 @@ import (
 
 func newWatching() *storetest.Driver {
 	s := storetest.NewDriver()
-	s.SetLevel(level.Watches)
+	s.SetLevel(level.Max)
 	return s
 }
 

@@ -17,7 +17,6 @@ import (
 func (s *Set) callWitnesses(src *Source, agent string) {
 	suspect := src.Proof.agent(agent)
 	switch {
-	case !s.Level.SparesDoubt:
 	case suspect == nil || !suspect.sharesLeases():
 		src.dismissWitnesses()
 	case !src.mayHaveLost(s.Clock):
@@ -65,7 +64,7 @@ func (src *Source) dismissWitnesses() {
 // noteMemory is called before a resync begins. A resync is forgotten once it has no leases, so memoryAt needs to know how old a Memory is.
 func (s *Set) noteMemory(src *Source, begin *ResyncBegin) {
 	a := src.Proof.agent(begin.Agent)
-	if !s.Level.FirmDoubt || src.Family != binding.IPv4 || a == nil {
+	if src.Family != binding.IPv4 || a == nil {
 		return
 	}
 	if a.dataSince == 0 || begin.Memory != src.memoryAt(a.Agent, record.Never) {

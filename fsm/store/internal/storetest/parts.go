@@ -1,7 +1,6 @@
 package storetest
 
 import (
-	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/btree"
 	"github.com/leasehold/leasehold/fsm/store/internal/rules"
@@ -34,14 +33,4 @@ func Index(s *store.Store, name string) *btree.Index {
 func CheckMemory(s *store.Store) error {
 	return Clients(s).Epochs.CheckMemory([]*btree.Tree{Clients(s), treeOf(s, "places")},
 		[]*btree.Index{Index(s, "addresses"), Index(s, "duids"), Index(s, "relays"), Index(s, "remotes")})
-}
-
-// levelOf returns the format level that was set with SetLevel.
-func levelOf(s *store.Store) uint32 {
-	for l := level.First; l <= level.Max; l++ {
-		if level.At(l) == Context(s).Level {
-			return l
-		}
-	}
-	panic("the store has the switches of no level")
 }

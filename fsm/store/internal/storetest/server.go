@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
@@ -39,10 +38,9 @@ type Server struct {
 	Clock binding.Time
 }
 
-// NewServer returns a Server with resyncs per session, and the older rules for ends.
+// NewServer returns a Server with an empty store.
 func NewServer(t testing.TB) *Server {
 	s := store.New()
-	SetServerRules(s)
 	return &Server{s, t, 1_000_000}
 }
 
@@ -76,7 +74,7 @@ func (s *Server) State(st store.Statement, leases ...[2]int) {
 	s.T.Helper()
 	s.BeginStatement(Context(s.Store).Index, s.Clock, "kea", st)
 	s.Say(st.Epoch, leases...)
-	if !s.EndStatement(Context(s.Store).Index, s.Clock, "kea", st.Epoch, 0) {
+	if !s.EndStatement(Context(s.Store).Index, s.Clock, "kea", st.Epoch, store.StatementEnd{}) {
 		s.T.Error("the statement was not under way")
 	}
 }
@@ -111,7 +109,7 @@ func (s *Server) ListAged(st store.Statement, age binding.Time) store.Counts {
 	s.BeginStatement(Context(s.Store).Index, s.Clock, "kea", st)
 	c := s.Apply(store.Batch{Index: Context(s.Store).Index + 1, Clock: s.Clock, Source: "kea", Epoch: st.Epoch, Changes: []binding.Change{{Event: binding.Upsert, Binding: binding.Binding{
 		Kind: binding.PD, Prefix: Delegated(1), DUID: []byte("client 1"), IAID: 1, Valid: 7200, Stamp: 500, LastTransaction: s.Clock - age}}}})
-	s.EndStatement(Context(s.Store).Index, s.Clock, "kea", st.Epoch, 0)
+	s.EndStatement(Context(s.Store).Index, s.Clock, "kea", st.Epoch, store.StatementEnd{})
 	return c
 }
 
@@ -145,7 +143,7 @@ func (s *Server) States(st store.Statement, leases ...Lease) {
 	for _, l := range leases {
 		s.Tell(st.Epoch, l)
 	}
-	s.EndStatement(Context(s.Store).Index, s.Clock, "kea", st.Epoch, 0)
+	s.EndStatement(Context(s.Store).Index, s.Clock, "kea", st.Epoch, store.StatementEnd{})
 }
 
 // Restart goes on with a store that is restored from a snapshot.
@@ -159,7 +157,6 @@ func (s *Server) Restart() {
 	}
 	restored, err := store.Restore(&buf)
 	errtest.Must(s.T, err)
-	SetServerRules(restored)
 	s.Store = restored
 }
 
@@ -199,11 +196,4 @@ func (s *Server) Holds() string {
 		}
 	}
 	return fmt.Sprint(slices.Compact(got))
-}
-
-// SetServerRules turns on the rules of a Server: those of level 5, and resyncs per session.
-func SetServerRules(s *store.Store) {
-	s.SetLevel(level.Expiries)
-	//lint:ignore SA1019 no level has this rule without the choice of links by evidence
-	s.JudgeSilence()
 }

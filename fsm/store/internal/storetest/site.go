@@ -7,7 +7,6 @@ import (
 	"net/netip"
 
 	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
@@ -17,7 +16,7 @@ type fataler interface {
 	Fatalf(format string, args ...any)
 }
 
-// Site is a store at the level of second claims, which several sources feed.
+// Site is a store that several sources feed.
 type Site struct {
 	*store.Store
 	t   fataler
@@ -27,7 +26,6 @@ type Site struct {
 // NewSite returns an empty Site.
 func NewSite(t fataler) *Site {
 	s := &Site{store.New(), t, 1_000_000}
-	s.SetLevel(level.Bounds)
 	s.Settle()
 	return s
 }
@@ -58,7 +56,7 @@ func (s *Site) Send(r Reporter, changes ...binding.Change) {
 func (s *Site) List(r Reporter, changes ...binding.Change) {
 	s.BeginStatement(Context(s.Store).Index, s.Now, r.Source, r.Statement)
 	s.Send(r, changes...)
-	s.EndStatement(Context(s.Store).Index, s.Now, r.Source, r.Epoch, 0)
+	s.EndStatement(Context(s.Store).Index, s.Now, r.Source, r.Epoch, store.StatementEnd{})
 	s.Settle()
 }
 
@@ -120,7 +118,6 @@ func (s *Site) Restart() {
 	if err != nil {
 		s.t.Fatalf("%v", err)
 	}
-	next.SetLevel(level.Bounds)
 	for i, src := range Sources(s.Store).All {
 		if *src.LeasesByGeneration != *Sources(next).All[i].LeasesByGeneration {
 			s.t.Fatalf("source %s counts %v by generation, restored %v", src.Name, *src.LeasesByGeneration, *Sources(next).All[i].LeasesByGeneration)

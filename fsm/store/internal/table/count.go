@@ -18,11 +18,9 @@ func (t *Table) count(place uint64, e *record.Entry) {
 	if e.Kind == binding.TA {
 		t.Sums.temporary++
 	}
+	t.census.enter(t.places, record.LinkOf(place), e)
 	if e.Ended() {
 		t.Sums.Ended++
-		if p := spotOf(record.LinkOf(place), e); p.relayed {
-			t.census.enter(t.places, p)
-		}
 		return
 	}
 	t.Sums.Active++
@@ -31,7 +29,6 @@ func (t *Table) count(place uint64, e *record.Entry) {
 	}
 	t.counts.Of(e.Source).Leases++
 	t.countInSources(e, 1)
-	t.census.add(t.places, record.LinkOf(place), e)
 }
 
 // countInSources counts an active lease for its owner, and for the sources with a claim to it. n is 1 to add it, and -1 to remove it.
@@ -60,11 +57,9 @@ func (t *Table) uncount(place uint64, e *record.Entry) {
 	if e.Kind == binding.TA {
 		t.Sums.temporary--
 	}
+	t.census.leave(t.places, record.LinkOf(place), e)
 	if e.Ended() {
 		t.Sums.Ended--
-		if p := spotOf(record.LinkOf(place), e); p.relayed {
-			t.census.leave(t.places, p)
-		}
 		return
 	}
 	t.Sums.Active--
@@ -73,5 +68,4 @@ func (t *Table) uncount(place uint64, e *record.Entry) {
 	}
 	t.counts.Of(e.Source).Leases--
 	t.countInSources(e, -1)
-	t.census.drop(t.places, record.LinkOf(place), e)
 }

@@ -42,9 +42,9 @@ func TestMarksAreTheChanges(t *testing.T) {
 	}
 	storetest.ApplyClients(s, storetest.BenchStart, storetest.AsIs, 1, 2)
 	take("two clients with two bindings", 4)
-	s.BeginResync(storetest.Context(s).Index+1, storetest.BenchStart, "kea", false)
+	s.BeginStatement(storetest.Context(s).Index+1, storetest.BenchStart, "kea", store.Statement{})
 	storetest.ApplyClients(s, storetest.BenchStart, storetest.AsIs, 1, 2)
-	s.EndResync(storetest.Context(s).Index+1, storetest.BenchStart, "kea")
+	s.EndStatement(storetest.Context(s).Index+1, storetest.BenchStart, "kea", 0, store.StatementEnd{})
 	s.Maintain(storetest.Context(s).Index+1, storetest.BenchStart, 100)
 	take("a resync of what is known", 0)
 	storetest.ApplyClients(s, storetest.BenchStart+1000, storetest.AsIs, 1)
@@ -137,6 +137,6 @@ func TestHistoryAfterIsTheNewestForgotten(t *testing.T) {
 			t.Errorf("%d pruned, restored: behind %d, want %d to %d", pruned, got, want, w.Change())
 		}
 		w.Release()
-		s.Maintain(storetest.Context(s).Index+1, storetest.BenchStart+20_000, 1)
+		s.Maintain(storetest.Context(s).Index+1, storetest.BenchStart.Add(48*time.Hour), 1) // an end with relays is kept long
 	}
 }

@@ -52,9 +52,6 @@ func TestRestoreInParts(t *testing.T) {
 	if storetest.Table(old).Sums != storetest.Table(s).Sums || !maps.Equal(storetest.Table(s).Spots(), storetest.Table(old).Spots()) || storetest.Sources(s).All[0].Leases != storetest.Sources(old).All[0].Leases {
 		t.Errorf("counts %+v, want %+v", storetest.Table(s).Sums, storetest.Table(old).Sums)
 	}
-	if !maps.EqualFunc(storetest.Table(s).Names(), storetest.Table(old).Names(), maps.Equal) {
-		t.Error("the uses of names are counted differently")
-	}
 	for _, x := range []struct {
 		what string
 		t, o *btree.Index

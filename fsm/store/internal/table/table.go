@@ -15,7 +15,7 @@ type Table struct {
 	epochs btree.Epochs
 
 	clients   *btree.Tree  // the records
-	places    *btree.Tree  // links by link-address and address block: see census
+	places    *btree.Tree  // links by link-address: see census
 	addresses *btree.Index // by address and length, with one pair for each entry, active or ended
 	duids     *btree.Index // by client DUID; Pair.DUID is 0
 	relays    *btree.Index // by relay-id

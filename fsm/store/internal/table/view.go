@@ -84,7 +84,7 @@ func (v *View) clientHolds(p *btree.Path, place uint64, duid []byte, a *record.A
 
 // AppendLinks appends to dst, sorted, the links that have a lease with this link-address or, if ended is true, an end.
 func (v *View) AppendLinks(dst []binding.LinkID, linkAddress netip.Addr, ended bool) []binding.LinkID {
-	at := spot{octets: linkAddress.As16(), relayed: true, ended: ended}
+	at := spot{octets: linkAddress.As16(), ended: ended}
 	place, duid := at.key()
 	var p btree.Path
 	if p.Seek(v.places.Root, v.places.Height, &record.Key{Place: place, DUID: duid[:]}) {

@@ -83,7 +83,7 @@ func RecoverCommand() *cobra.Command {
 // newPeerPool returns a connection pool with the node's own credentials. Nodes that require TLS would not answer without them.
 func newPeerPool(cfg config.Config, log *slog.Logger) (*rpc.Pool, error) {
 	if !cfg.Cluster.TLS.Mode.TakesTLS() {
-		return rpc.NewPool(), nil
+		return rpc.NewPool(nil), nil
 	}
 	files := cfg.ClusterCredentials()
 	files.Logger = log
@@ -91,7 +91,7 @@ func newPeerPool(cfg config.Config, log *slog.Logger) (*rpc.Pool, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot ask whether the other nodes run; nothing was changed: %w", err)
 	}
-	return rpc.NewPoolWith(credentials), nil
+	return rpc.NewPool(credentials), nil
 }
 
 func inspectCommand(file *string, sets *[]string, asJSON *bool) *cobra.Command {
@@ -172,6 +172,7 @@ func printRecovered(w io.Writer, r cluster.Recovered) error {
 	terminal.Fprintf(w, "node %s is now %s; everything up to entry %d counts as committed\n", r.OldID, r.NewID, r.LastIndex)
 	terminal.Fprintf(w, "copy of what was before: %s\n", r.Backup)
 	terminal.Fprintf(w, "history begins at %s; feeders and subscribers are told, and read or send everything again\n", formatTime(r.HistorySince))
+	fmt.Fprintln(w, "if scripts push leases, run them again")
 	printDocumentVersions(w, r.Documents)
 	fmt.Fprintln(w, "start this node, then the others, each with an empty data directory. The cluster from now on:")
 	fmt.Fprintln(w)

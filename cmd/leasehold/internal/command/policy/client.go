@@ -15,16 +15,12 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/terminal"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/shell"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// requiredLevel is the lowest format level of the cluster at which the commands of this package work.
-const requiredLevel = fsm.DocumentLevel
-
 func fetchPolicy(ctx context.Context, call *cli.AdminCall, request *adminv1.GetPolicyRequest) (p config.Policy, r *adminv1.GetPolicyResponse, err error) {
-	err = call.AskAtLevel(ctx, requiredLevel, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+	err = call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
 		if r, err = adminv1.NewPolicyClient(conn).Get(ctx, request); err == nil {
 			p, err = policydoc.FromJSON(r.GetPolicy())
 		}
@@ -38,7 +34,7 @@ func sendPolicy(ctx context.Context, call *cli.AdminCall, p config.Policy, r *ad
 	if r.Policy, err = json.Marshal(p); err != nil {
 		return nil, fmt.Errorf("encode the policy: %w", err)
 	}
-	err = call.AskAtLevel(ctx, requiredLevel, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
+	err = call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
 		if client := adminv1.NewPolicyClient(conn); dryRun {
 			out, err = client.Preview(ctx, r)
 		} else {
@@ -126,7 +122,7 @@ func printChange(cmd *cobra.Command, call *cli.AdminCall, r *adminv1.ChangePolic
 
 // AskFiles asks a node what the files of all members add to the policy.
 func AskFiles(ctx context.Context, call *cli.AdminCall) (files []*adminv1.PolicyFile, err error) {
-	err = call.AskAtLevel(ctx, requiredLevel, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+	err = call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		r, err := adminv1.NewPolicyClient(conn).Files(ctx, &adminv1.PolicyFilesRequest{})
 		if files = r.GetFiles(); err == nil && len(files) == 0 {
 			return cli.ErrAskNext

@@ -43,7 +43,7 @@ func revokeCommand() *cobra.Command {
 			"renewed; those that you make afterwards work. ROLE/NAME does so for one role: node, feeder, operator, reader, support or relay. The\n" +
 			"cluster does not know which certificates exist, so check the spelling. After a renewal, --before with the new certificate\n" +
 			"revokes its holder's older ones.\n\n" +
-			"The command asks first if the certificate is your own, or if the quorum needs its node. It needs format level 8.",
+			"The command asks first if the certificate is your own, or if the quorum needs its node.",
 		Example: "  leasehold tls revoke operator/alice\n  leasehold tls revoke tls/bng-1.example.net.pem\n  leasehold tls revoke --before cluster-tls/node1.pem",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {

@@ -33,7 +33,7 @@ func forgetCommand() *cobra.Command {
 			"--missing ends leases that a DHCP server had and no longer lists. Check first: if the server lost its lease database, its\n" +
 			"clients still use them. TROUBLE in `leasehold sources` says how many there are. --agent ends the leases that this agent\n" +
 			"was the last to send. --all ends all leases and links of the source. Stop the agents first.\n\n" +
-			"A lease that another source or agent has also sent does not end: it passes to that one. This needs format level 7. Afterwards\n" +
+			"A lease that another source or agent has also sent does not end: it passes to that one. Afterwards\n" +
 			"the agents of this source send their leases again, and so do those whose leases were in conflict with it.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -47,11 +47,6 @@ func forgetCommand() *cobra.Command {
 				return cli.WithUsage(cmd, errors.New("--keep-leases needs --agent NAME, and nothing else"))
 			}
 			return call.Ask(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
-				if keep {
-					if err := checkKeepsLeases(ctx, conn); err != nil {
-						return err
-					}
-				}
 				r, err := adminv1.NewSourcesClient(conn).Forget(ctx, &adminv1.ForgetRequest{Source: args[0], Missing: missing, Instance: agent, KeepLeases: keep})
 				if err != nil {
 					return err
@@ -77,13 +72,4 @@ func forgetCommand() *cobra.Command {
 	c.Flags().BoolVar(&all, "all", false, "all leases and links of the source")
 	c.Flags().BoolVar(&keep, "keep-leases", false, "with --agent: end only overdue leases; the same as leasehold sources retire")
 	return c
-}
-
-// checkKeepsLeases returns an error if a node may be too old to support ForgetRequest.KeepLeases. Such a node would ignore the field and end the leases.
-func checkKeepsLeases(ctx context.Context, conn grpc.ClientConnInterface) error {
-	r, err := adminv1.NewAdminClient(conn).Sources(ctx, &adminv1.SourcesRequest{})
-	if err == nil && r.GraceMs == nil {
-		return errors.New("this needs format level 10: upgrade all nodes first")
-	}
-	return err
 }

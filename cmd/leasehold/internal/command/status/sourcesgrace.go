@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/typed"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -84,8 +83,5 @@ func getOrSetGrace(ctx context.Context, conn grpc.ClientConnInterface, set *admi
 		return set.GetGraceMs(), err
 	}
 	r, err := adminv1.NewAdminClient(conn).Sources(ctx, &adminv1.SourcesRequest{})
-	if err == nil && r.GraceMs == nil {
-		err = fmt.Errorf("the cluster has no grace time below format level %d: upgrade all nodes", fsm.ProofLevel)
-	}
 	return r.GetGraceMs(), err
 }

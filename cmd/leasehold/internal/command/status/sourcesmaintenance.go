@@ -74,9 +74,6 @@ func markServerAbsent(cmd *cobra.Command, call *cli.AdminCall, args []string, ab
 		}
 	}
 	return call.Ask(cmd.Context(), func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		if err := checkKeepsLeases(ctx, conn); err != nil {
-			return err
-		}
 		if _, err := adminv1.NewSourcesClient(conn).Forget(ctx, r); err != nil {
 			return err
 		}

@@ -39,7 +39,6 @@ type Service struct {
 	Connected func() []bulk.Connection // the requestors that are connected to the node
 	Answered  *Answered
 	Leases    func(context.Context) Leases // counts the leases; nil if that takes too long
-	Level     func() uint32                // the cluster's format level
 	IPv4      bool                         // whether the node answers DHCPv4 leasequery
 }
 
@@ -116,10 +115,6 @@ func (s *Service) plan(ctx context.Context, d fsm.Document, r *adminv1.ChangePol
 	}
 	if err != nil {
 		return nil, next, status.Error(codes.InvalidArgument, err.Error())
-	}
-	if next.HasIPv4Keys() && !fsm.SwitchesAt(s.Level()).IPv4 {
-		return nil, next, status.Errorf(codes.FailedPrecondition, "nothing was changed: sensitive_options_ipv4 and the query types mac and all need "+
-			"format level %d: upgrade all nodes (`leasehold status` shows their versions)", fsm.IPv4Level)
 	}
 	old, err := s.Store.Of(d)
 	if err != nil && !r.GetAnyVersion() { // with force it can be replaced

@@ -58,16 +58,14 @@ func (s *Store) Of(d fsm.Document) (config.Policy, error) {
 const storeFirstInterval = 250 * time.Millisecond
 
 // StoreFirst makes the first policy version 1 when this node leads a cluster that has none. It returns when the cluster has one, or ctx ends.
-// level is the cluster's format level.
-func (s *Store) StoreFirst(ctx context.Context, node *cluster.Node, level func() uint32, log *slog.Logger) {
+func (s *Store) StoreFirst(ctx context.Context, node *cluster.Node, log *slog.Logger) {
 	if len(policydoc.Diff(config.Policy{}, s.first)) == 0 {
 		return
 	}
 	tick := time.NewTicker(storeFirstInterval)
 	defer tick.Stop()
 	for node.Document(fsm.DocumentPolicy).Version == 0 {
-		allows := fsm.SwitchesAt(level())
-		if node.IsLeader() && allows.Documents && (allows.IPv4 || !s.first.HasIPv4Keys()) {
+		if node.IsLeader() {
 			_, err := node.ChangeDocument(ctx, fsm.DocumentPolicy, "cluster.first_policy of "+node.Name(), func(old fsm.Document) ([]byte, error) {
 				if old.Version > 0 {
 					return nil, nil

@@ -37,7 +37,6 @@ func onlyIPv4(t *testing.T) *census {
 		changes = append(changes, c)
 	}
 	s := store.New()
-	s.SetLevel(9)
 	s.Apply(store.Batch{Index: 1, Clock: 1000, Source: "kea4", Changes: changes})
 	view := s.View()
 	defer view.Release()

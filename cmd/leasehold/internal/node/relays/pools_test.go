@@ -91,7 +91,6 @@ func censusWith(t *testing.T, links []binding.Link, leases string) *census {
 		changes = append(changes, binding.Change{Event: binding.Upsert, Binding: b})
 	}
 	s := store.New()
-	s.SetLevel(10)
 	s.Apply(store.Batch{Index: 1, Clock: 1000, Source: "server", Changes: changes})
 	view := s.View()
 	defer view.Release()

@@ -36,13 +36,12 @@ type Service struct {
 	store       *revocation.Store
 	credentials *mtls.Credentials // nil if TLS is off on the cluster's own ports
 	dialer      forward.Dialer
-	level       func() uint32 // the cluster's format level
 	log         *slog.Logger
 }
 
 // NewService returns the service of a node, whose list in force is in store.
-func NewService(node *cluster.Node, store *revocation.Store, credentials *mtls.Credentials, dialer forward.Dialer, level func() uint32, log *slog.Logger) *Service {
-	return &Service{node: node, store: store, credentials: credentials, dialer: dialer, level: level, log: log}
+func NewService(node *cluster.Node, store *revocation.Store, credentials *mtls.Credentials, dialer forward.Dialer, log *slog.Logger) *Service {
+	return &Service{node: node, store: store, credentials: credentials, dialer: dialer, log: log}
 }
 
 // Enforce puts a version of the replicated list in force: see cluster.Node.EnforceDocument.

@@ -4,13 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/access"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/internal/notready"
 	"github.com/leasehold/leasehold/internal/revocation"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -24,17 +19,6 @@ func (s *Service) ShutOut() bool { return notready.Has(s.node.Reasons(), notread
 // Lists reports whether any certificate of a holder is revoked.
 func (s *Service) Lists(role, name string) bool {
 	return name != "" && len(relatedEntries(s.store.Current().Entries, revocation.Entry{Role: role, Name: name}, nil)) > 0
-}
-
-// BeforeForward fetches the leader's list if the cluster may still have nodes of version 0.3.0, which trust every forwarded call.
-func (s *Service) BeforeForward(ctx context.Context, leader grpc.ClientConnInterface) error {
-	if fsm.SwitchesAt(s.level()).ChecksForwarded {
-		return nil
-	}
-	if err := s.fetchList(ctx, leader); err != nil && status.Code(err) != codes.Unimplemented { // still older nodes have no list
-		return status.Error(codes.Unavailable, "ask the leader for the revoked certificates: "+status.Convert(err).Message())
-	}
-	return nil
 }
 
 // InForceAt reports whether the member with this name has this node's list.

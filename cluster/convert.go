@@ -1,0 +1,64 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/leasehold/leasehold/cluster/internal/storage"
+	"github.com/leasehold/leasehold/fsm"
+)
+
+// convertIfOld converts a data directory from below fsm.FloorLevel, if the node is its cluster's only member. Other nodes refuse such data,
+// because each would come to another state: see fsm.ErrOld.
+func convertIfOld(cfg Config, log *slog.Logger) error {
+	plan, err := storage.ReadRecoveryPlan(cfg.DataDir)
+	if err != nil {
+		return err
+	}
+	if plan == nil {
+		if isOld, err := checkFormat(cfg.DataDir, log); !isOld || err != nil {
+			return err
+		}
+	} else if !plan.IsConversion() {
+		return nil // an operator must finish it
+	}
+	log.Warn("converting the data of an older release", "data_dir", cfg.DataDir)
+	began := time.Now()
+	r := Recovery{DataDir: cfg.DataDir, Name: cfg.Name, RaftAddress: cfg.RaftAddress, GRPCAddress: cfg.GRPCAddress, keepsID: true}
+	done, err := Recover(context.Background(), r, log) // it asks no other node, so it waits for nothing
+	if err != nil {
+		return fmt.Errorf("convert the data of an older release: %w", err)
+	}
+	log.Warn("converted the data; agents send all leases again by themselves, but push the leases of scripts again",
+		"copy_of_old_data", done.Backup, "took", time.Since(began).Round(time.Millisecond))
+	return nil
+}
+
+// checkFormat reports whether a data directory needs a conversion. The error says why this node must not do it. Nothing is written.
+func checkFormat(dir string, log *slog.Logger) (isOld bool, err error) {
+	old := storage.CheckFormat(dir)
+	if !errors.Is(old, fsm.ErrOld) {
+		return false, nil // the start reports damage, with its cure
+	}
+	id, st, err := storage.OpenReadOnly(dir, log)
+	if err != nil {
+		return true, err
+	}
+	i, err := inspect(id, st)
+	if err := errors.Join(err, st.Close()); err != nil {
+		return true, fmt.Errorf("inspect %q: %w", dir, err)
+	}
+	if len(i.Members) == 1 && i.Members[0].ID == i.NodeID {
+		return true, nil
+	}
+	return true, fmt.Errorf("cannot start with %q: %w. Nothing was changed. Take the first way that fits (docs/upgrade.md):\n"+
+		"If the other nodes run, and their leader has this version: %s\n"+
+		"Without an outage: run release %s on this node, and on all older ones. When the cluster has format level %d, "+
+		"type `leasehold snapshot save FILE --cluster NODE` for each of them. Then upgrade again, the leader last\n"+
+		"With an outage: stop and upgrade all nodes. Find the one with the newest log: `leasehold recover inspect`. "+
+		"Run `leasehold recover` only there, or leases are lost. Let the others join with empty data directories",
+		dir, old, storage.JoinAgainHint(dir), fsm.FloorRelease, fsm.FloorLevel)
+}

@@ -1,8 +1,0 @@
-package cluster_test
-
-import (
-	"github.com/leasehold/leasehold/cluster/internal/roster"
-	"github.com/leasehold/leasehold/cluster/rpc"
-)
-
-var _ roster.MemberAsker = (*rpc.Peers)(nil)
