@@ -98,6 +98,13 @@ func faultKinds() map[string]func(drawing) fault {
 			return fault{[]string{"server1", "server2"}, []string{"stop agent1 agent2", "customers join 3"},
 				[]string{"kill dhcp1 dhcp2", "lose dhcp1", "lose dhcp2", "wait 10s", "start dhcp1 dhcp2 agent1 agent2"}}
 		},
+		"handed-on": func(d drawing) fault { // only the agent of one server sees the changes, and then only the other's runs
+			_, first, dhcp := d.server()
+			second := map[string]string{"agent1": "agent2", "agent2": "agent1"}[first]
+			return fault{[]string{"server1", "server2"},
+				[]string{"stop " + pick(d, first, dhcp+" "+first), "wait 30s", "customers move 3", "customers hand-over 3", "wait 10s", "stop " + second, "start " + first},
+				[]string{"start " + dhcp + " " + second}}
+		},
 		"freeze": func(d drawing) fault { return simple("freeze", "thaw", d.node()) },
 		"power": func(d drawing) fault {
 			server, _, _ := d.server()

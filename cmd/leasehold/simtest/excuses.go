@@ -92,10 +92,16 @@ func (p *pair) excuseWrongLease(l *lease, h holder) excuse {
 	if h.client == l.client && !l.wiped.IsZero() && !p.anyServer(hasDeliveredNewest) { // docs/internals/lease-ends.md
 		return "an operator has deleted the lease at one server, and only the other's older copy has come since"
 	}
-	if p.skewed[l.address] { // docs/failures.md, Wrong clocks
+	if p.mayBeMisordered(l) { // docs/failures.md, Wrong clocks
 		return "a wrong clock has dated a lease of the address, and the servers have not both had a renewal since"
 	}
 	return p.excuseLostLease(l)
+}
+
+// mayBeMisordered reports whether the cluster may have had to order the leases of an address by their wrong dates. A grant or a move that its
+// agent sees live needs no date (docs/failures.md, Wrong clocks).
+func (p *pair) mayBeMisordered(l *lease) bool {
+	return p.skewed[l.address] && !p.troubled.Before(l.moved.Add(-time.Second))
 }
 
 // excuseLostLease returns why an answer may lack a lease in use.
@@ -117,21 +123,6 @@ func (p *pair) excuseLostLease(l *lease) excuse {
 		return "one server has deleted the lease, and the cluster cannot know yet that the other has granted it too"
 	}
 	return ""
-}
-
-// promisesDoubt reports whether the cluster has said that a DHCPv4 server may have lost leases, since this lease was lost. It must then not say
-// "no", unless a server of the pair has brought data back (docs/internals/proofs.md, A source in doubt).
-func (p *pair) promisesDoubt(l *lease, asked time.Time) bool {
-	isNoticed := !l.givenUp.IsZero() && p.lossNoticed.After(l.givenUp) && p.lossNoticed.Before(asked)
-	hasBroughtData := func(s *server) bool { return s.started.After(p.lossNoticed) && (!s.startedEmpty || len(s.records) > 0) }
-	mayBeBack := len(p.servers) > 1 && p.anyServer(hasBroughtData)
-	reportsEarlierLoss := func(s *server) bool {
-		isEarlier := !s.wentBack.IsZero() && s.wentBack.Before(l.renewed)
-		return isEarlier && (s.hasUndeliveredLoss() || s.lossDelivered.After(l.givenUp))
-	}
-	// The cluster may have missed the loss of this lease. The doubt about another loss ends when those leases come back.
-	isOtherLoss := l.undoubted.After(l.givenUp) || p.anyServer(reportsEarlierLoss)
-	return isNoticed && !isOtherLoss && !mayBeBack && !l.mayBeEnded && !p.world.mayEndEarly(l.until)
 }
 
 // mayBeWithheld reports whether an IPv4 lease may have ended without its address being called free: one server has deleted it, and the agent of
@@ -299,7 +290,16 @@ func (w *world) excuseStaleRoute(f *follower, l *lease) excuse {
 // mayEndEarly reports whether a node may already have ended a lease that lasts until t, because cluster time has followed a wrong clock
 // (docs/failures.md, Wrong clocks).
 func (w *world) mayEndEarly(t time.Time) bool {
-	return !t.IsZero() && time.Until(t) < w.settings.lifetime/10+leaderStep && w.hasHadWrongNodeClock()
+	var early time.Duration
+	switch w.countWrongNodeClocks() {
+	case 0:
+		return false
+	case 1:
+		early = leaderStep
+	default:
+		early = leaderStep + w.settings.lifetime/10
+	}
+	return !t.IsZero() && time.Until(t) < early
 }
 
 // isOverdueByJump reports whether an IPv4 lease may be withheld, because cluster time has jumped forward and an agent has not reported since
@@ -315,12 +315,17 @@ func (n *node) takesForRunOut(t time.Time) bool {
 	return !t.IsZero() && n.lastComplete.Before(n.started) && time.Until(t) < n.computer.clockOffset()+roundingSlack
 }
 
-// hasHadWrongNodeClock reports whether cluster time may still be correcting the error of a node's clock: at most a minute, by a tenth.
-func (w *world) hasHadWrongNodeClock() bool {
-	return slices.ContainsFunc(w.nodes[:], func(n *node) bool {
-		return n.computer.clockOffset() != 0 || time.Since(n.computer.clockSet) < 10*time.Minute+w.settings.lifetime
-	})
+// countWrongNodeClocks returns how many nodes have had a clock whose error cluster time may still be correcting: at most a minute, by a tenth.
+func (w *world) countWrongNodeClocks() (count int) {
+	for _, n := range w.nodes {
+		if n.computer.clockOffset() != 0 || time.Since(n.computer.clockSet) < 10*time.Minute+w.settings.lifetime {
+			count++
+		}
+	}
+	return count
 }
+
+func (w *world) hasHadWrongNodeClock() bool { return w.countWrongNodeClocks() > 0 }
 
 // noteClocks records how much too old a server's copy of a lease looks by its clock, while the cluster does not have that transaction. It also
 // ends the excuse for a wrong stamp, when both servers have a right one.

@@ -251,8 +251,17 @@ func (w *world) dueBefore(c *client) time.Time {
 	return time.Time{}
 }
 
+// isWatchedLive reports whether a server works in its normal state, and the cluster gets its changes as they happen.
+func (s *server) isWatchedLive() bool {
+	isNormal := s.state == paired || (s.state == alone && s.pair.isSingle())
+	return isNormal && s.proves() && !s.hasUndeliveredLoss()
+}
+
 // noteDeliveries notes which of the servers' leases the cluster must have by now.
 func (p *pair) noteDeliveries() {
+	if p.anyServer(func(s *server) bool { return !s.isWatchedLive() }) {
+		p.troubled = time.Now()
+	}
 	for _, l := range p.leases {
 		if p.isOnlyGrantedAgain(l) {
 			p.world.forgetSightings(l)
@@ -274,7 +283,7 @@ func (p *pair) noteDeliveries() {
 			}
 		}
 		if s.hasUndeliveredLoss() {
-			p.lossReported, s.lossDelivered = time.Now(), time.Now()
+			p.lossReported = time.Now()
 			s.startsAfterLoss = s.startsAfterLoss || !p.dhcpd && s.state == stopped // an agent cannot list a Kea that is down
 		}
 		if began.After(s.delivered) && (s.seemsOverwrittenAt(began) || s.seemsWipedAt(began) || s.seemsNew()) {
@@ -305,6 +314,7 @@ func (w *world) watch() {
 			w.noteHealth()
 			for _, p := range w.pairs {
 				p.noteDeliveries()
+				p.noteVisibleLosses()
 			}
 			for _, n := range w.nodes {
 				w.judgeNode(n)

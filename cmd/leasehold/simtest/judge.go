@@ -214,12 +214,8 @@ func (w *world) judgeCompleteLease(a *answer, l *lease) {
 	if !has {
 		d = ifMissing
 	}
-	switch {
-	case has && a.only.IsValid(): // over UDP, a node also gives a lease while its source is in doubt
-	case !a.pair.promisesDoubt(l, a.asked):
-		l.undoubted = a.asked
-	case !has:
-		w.convict("no doubt", "%v lacks %v, although the cluster has noticed the loss", a, l)
+	if !has && a.pair.owesDoubt(l, a.asked) {
+		w.convict("no doubt", "%v lacks %v, although the agents have seen that the servers have lost data", a, l)
 	}
 	w.compare(a.String(), a.pair, l, a.leases, d)
 }
@@ -261,7 +257,7 @@ func (w *world) judgeTimes(a *answer) {
 func (w *world) judgeCatchUp(a *answer, since time.Time) {
 	w.countEvent(caughtUp)
 	for _, l := range a.pair.leases {
-		if d := w.demandOfCluster(a, l); a.covers(l) && l.isJudged(a.asked) && l.moved.After(since) && d.port == l.port && !a.pair.skewed[l.address] {
+		if d := w.demandOfCluster(a, l); a.covers(l) && l.isJudged(a.asked) && l.moved.After(since) && d.port == l.port && !a.pair.mayBeMisordered(l) {
 			w.compare("the catch-up at "+a.node.name, a.pair, l, a.leases, d)
 		}
 	}

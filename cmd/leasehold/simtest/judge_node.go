@@ -53,11 +53,6 @@ func (w *world) judgeNode(n *node) {
 		maps.DeleteFunc(w.states, func(old uint64, _ [32]byte) bool { return old+rememberedStates < index })
 	}
 	n.baseTime, n.lastSeen = v.Clock().BaseTime(), time.Now()
-	for _, source := range v.Sources() {
-		if p := w.pairs[1]; source.LostUntil > max(p.lostUntil, v.Clock()) {
-			p.lostUntil, p.lossNoticed = source.LostUntil, time.Now()
-		}
-	}
 }
 
 // judgeRefusal convicts a node that goes on giving routers nothing, or that gives a complete answer which it cannot have.

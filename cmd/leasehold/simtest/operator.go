@@ -224,7 +224,6 @@ func (w *world) noteRecovery() {
 	w.guest.settled.note(false)
 	clear(w.states)
 	for _, p := range w.pairs {
-		p.lossNoticed = time.Time{}
 		for _, s := range p.servers {
 			s.delivered, s.exempted = time.Time{}, time.Time{}
 			s.noteAgentStart()
