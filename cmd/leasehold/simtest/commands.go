@@ -210,13 +210,17 @@ func (w *world) changeDisk(name, state string) error {
 	return err
 }
 
-// commandCustomers takes `churn`, `rest`, or a change and a number.
+// commandCustomers takes `churn`, `rest`, `unicast`, `relayed`, or a change and a number.
 func (w *world) commandCustomers(args []string) error {
 	if len(args) == 1 && (args[0] == "churn" || args[0] == "rest") {
 		w.with(func() { w.churn = args[0] == "churn" })
 		return nil
 	}
-	if len(args) != 2 || !slices.Contains([]string{"join", "move", "release", "leave", "hand-over"}, args[0]) {
+	if len(args) == 1 && (args[0] == "unicast" || args[0] == "relayed") {
+		w.with(func() { w.unicast = args[0] == "unicast" })
+		return nil
+	}
+	if len(args) != 2 || w.pairs[0].customerChanges()[args[0]] == nil {
 		return errUsage
 	}
 	count, err := strconv.Atoi(args[1])
@@ -229,7 +233,7 @@ func (w *world) changeCustomers(change string, count int) {
 	w.with(func() {
 		for _, p := range w.pairs {
 			for range count {
-				p.changeCustomer(change)
+				p.customerChanges()[change]()
 			}
 		}
 	})

@@ -61,6 +61,10 @@ func (s *server) formatDhcpdLease(r record, e event) string {
 	if e == released && (b.atsfp != 0 || s.pair.isSingle()) { // all servers know of it
 		state, b.circuit = "free", 0
 	}
+	client := fmt.Sprintf("  hardware ethernet %v;\n", net.HardwareAddr(macOf(r.lease.client)))
+	if e == released && r.lease.declined { // dhcpd keeps the address, without a client
+		ends, state, client, b.circuit = r.ended+s.pair.lifetime(), "abandoned", "", 0
+	}
 	text := fmt.Sprintf("lease %v {\n", r.lease.address)
 	names := []string{"starts", "ends", "tstp", "tsfp", "atsfp", "cltt"}
 	for i, at := range []int64{r.stamp, ends, b.tstp, b.tsfp, b.atsfp, b.cltt} {
@@ -68,7 +72,7 @@ func (s *server) formatDhcpdLease(r record, e event) string {
 			text += fmt.Sprintf("  %s %s;\n", names[i], dhcpdTime(at))
 		}
 	}
-	text += fmt.Sprintf("  binding state %s;\n  hardware ethernet %v;\n", state, net.HardwareAddr(macOf(r.lease.client)))
+	text += fmt.Sprintf("  binding state %s;\n", state) + client
 	if b.circuit != 0 {
 		text += fmt.Sprintf("  option agent.circuit-id \"%d\";\n", b.circuit)
 	}

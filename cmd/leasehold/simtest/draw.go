@@ -105,6 +105,21 @@ func faultKinds() map[string]func(drawing) fault {
 				[]string{"stop " + pick(d, first, dhcp+" "+first), "wait 30s", "customers move 3", "customers hand-over 3", "wait 10s", "stop " + second, "start " + first},
 				[]string{"start " + dhcp + " " + second}}
 		},
+		"comeback": func(d drawing) fault {
+			return fault{begin: []string{"customers release 3"}, end: []string{"customers return 3"}}
+		},
+		"decline": func(d drawing) fault { return fault{begin: []string{"customers decline 2"}} },
+		"unicast": func(d drawing) fault {
+			return fault{[]string{"renewals"}, []string{"customers unicast"}, []string{"customers relayed"}}
+		},
+		"split": func(d drawing) fault { // the second server gives addresses that the first has given
+			f := cutOf("server1 server2")
+			f.begin = append(f.begin, "wait 25s", "customers join 4", "customers double 2")
+			return f
+		},
+		"emptied": func(d drawing) fault { // servers without data give addresses that are in use
+			return fault{[]string{"server1", "server2"}, []string{"kill dhcp1 dhcp2", "lose dhcp1", "lose dhcp2", "start dhcp1 dhcp2", "wait 25s", "customers double 3"}, nil}
+		},
 		"freeze": func(d drawing) fault { return simple("freeze", "thaw", d.node()) },
 		"power": func(d drawing) fault {
 			server, _, _ := d.server()

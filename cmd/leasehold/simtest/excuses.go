@@ -88,6 +88,9 @@ func (p *pair) excuseWrongLease(l *lease, h holder) excuse {
 	if p.dhcpd && h.client == l.client && h.port == 0 && l.lapsed && !p.agreesOn(l) { // docs/isc-dhcpd.md, A failover pair
 		return "the lease has run out in the cluster, and only the partner of its dhcpd has reported it since"
 	}
+	if l.rival != nil && h.client == l.rival.client && (l.renewed.Before(l.rival.renewed) || !p.agreesOn(l)) { // docs/internals/lease-ends.md
+		return "the address was given to two clients, and the newest transaction wins"
+	}
 	hasDeliveredNewest := func(s *server) bool { return s.hasNewest(l) && s.hasDelivered(s.records[l.address].written) }
 	if h.client == l.client && !l.wiped.IsZero() && !p.anyServer(hasDeliveredNewest) { // docs/internals/lease-ends.md
 		return "an operator has deleted the lease at one server, and only the other's older copy has come since"
@@ -431,9 +434,12 @@ func (n *node) isTooSlowForUDP() bool { return n.disk.Load().delay > slowestDisk
 // one server's clock, and its end by the other's. Or a restored partner has overwritten its start with an earlier one.
 func (p *pair) longestLease() time.Duration { return p.world.settings.lifetime + p.overhang }
 
-// isDisputed reports whether the query concerns a lease that has ended, although a server has not removed it before it ran out.
+// isDisputed reports whether the query concerns an address with two clients, or a lease that has ended although a server has not removed it before it ran out.
 func (p *pair) isDisputed(a *answer) bool {
 	return slices.ContainsFunc(p.leases, func(l *lease) bool {
+		if a.covers(l) && l.rival != nil && a.asked.Sub(l.expires) < lateExpiry {
+			return true
+		}
 		if a.covers(l) && !l.inUse() && (p.hasInFuture(l) || p.hasByLateClock(l)) {
 			return true
 		}

@@ -47,6 +47,9 @@ func (s *server) formatKeaRow(r record, e event) string {
 	case expired:
 		state = 2
 	}
+	if e == released && l.declined { // Kea keeps the address, without a client
+		return fmt.Sprintf("%v,,,%d,%d,1,0,0,,1,\n", l.address, s.pair.lifetime(), r.ended+s.pair.lifetime())
+	}
 	context := strings.ReplaceAll(encode(s.userContext(r)), ",", "&#x2c")
 	if s.pair.ipv4 {
 		return fmt.Sprintf("%v,%v,,%d,%d,1,0,0,,%d,%s\n", l.address, net.HardwareAddr(macOf(l.client)), valid, r.stamp+valid, state, context)

@@ -148,7 +148,7 @@ func (w *world) showRouter() []string {
 // still has, or has lost, may stay until it runs out, and one lifetime longer (docs/internals/lease-ends.md).
 func (w *world) calm() {
 	var doubt time.Duration
-	w.with(func() { w.churn, doubt = false, w.pairs[1].longestLease() })
+	w.with(func() { w.churn, w.unicast, doubt = false, false, w.pairs[1].longestLease() })
 	pause(w.ctx, takeOver)
 	w.changeCustomers("join", 1) // a long outage of the servers may have left none
 	pause(w.ctx, 2*failover)     // so that the judges demand all that the servers have, before it is renewed

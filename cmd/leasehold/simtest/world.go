@@ -53,6 +53,7 @@ type world struct {
 	links      []*link
 	lastClient int  // clients are numbered from 1
 	churn      bool // whether customers come, move and go by themselves
+	unicast    bool // DHCPv4 clients renew at their server, without a relay
 	guest      guest
 	verdict    verdict
 
