@@ -48,27 +48,26 @@ func (c *claims) claimants(k prefixKey) *linkList {
 	return &c.one
 }
 
-// claim records that the link has the prefix p, and reports whether lookups by p now find this link.
-func (t *Table) claim(c *claims, p netip.Prefix, id binding.LinkID) bool {
+// claim records that the link has the prefix p.
+func (t *Table) claim(c *claims, p netip.Prefix, id binding.LinkID) {
 	k := keyOf(p)
 	if all := c.claimants(k); all != nil {
 		all = all.with(id, t.links.compare)
 		c.winners.contested.set(k, all, t.epoch)
 		if all.first() != id {
-			return false
+			return
 		}
 	}
 	c.winners.set(k, id, t.epoch)
-	return true
 }
 
-// yield records that the link no longer has the prefix p, and reports whether lookups by p found this link.
-func (t *Table) yield(c *claims, p netip.Prefix, id binding.LinkID) bool {
+// yield records that the link no longer has the prefix p.
+func (t *Table) yield(c *claims, p netip.Prefix, id binding.LinkID) {
 	k := keyOf(p)
 	all, several := c.winners.contested.get(k)
 	if !several {
 		c.winners.remove(k, t.epoch)
-		return true
+		return
 	}
 	won := all.first() == id
 	all = all.without(id, t.links.compare)
@@ -80,5 +79,4 @@ func (t *Table) yield(c *claims, p netip.Prefix, id binding.LinkID) bool {
 	if won {
 		c.winners.set(k, all.first(), t.epoch)
 	}
-	return won
 }
