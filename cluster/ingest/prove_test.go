@@ -127,7 +127,7 @@ func TestARequestDoesNotJoinALookThatHasBegun(t *testing.T) {
 }
 
 func TestSlowLooksAreShownUntilOneIsInTime(t *testing.T) {
-	l, r := &localSession{}, newReports(slog.New(slog.DiscardHandler), nil)
+	l, r := &localSession{}, newReports(slog.New(slog.DiscardHandler), fixedComparisons{})
 	l.ipv4.Store(true)
 	r.take(l, &ingestv1.Report{Instance: "a"})
 	for i, took := range []time.Duration{time.Hour, time.Hour, time.Hour, -time.Hour} {

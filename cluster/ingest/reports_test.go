@@ -70,7 +70,7 @@ func TestReportsAreKept(t *testing.T) {
 // connected again is one.
 func TestTwoAgentsOfOneName(t *testing.T) {
 	now := time.Unix(1000, 0)
-	r := newReports(slog.New(slog.DiscardHandler), nil)
+	r := newReports(slog.New(slog.DiscardHandler), fixedComparisons{})
 	r.now = func() time.Time { return now }
 	one, other := aSession("kea"), aSession("kea")
 	for n, s := range []*localSession{one, one, other, other, one, other, one} {
@@ -95,7 +95,7 @@ func aSession(source string) *localSession {
 
 func TestReportsAreForgotten(t *testing.T) {
 	now := time.Unix(1000, 0)
-	r := newReports(slog.New(slog.DiscardHandler), nil)
+	r := newReports(slog.New(slog.DiscardHandler), fixedComparisons{})
 	r.now = func() time.Time { return now }
 	stays, goes := aSession("kea"), aSession("kea")
 	r.take(stays, &ingestv1.Report{Instance: "stays"})
@@ -117,7 +117,7 @@ func TestReportsAreForgotten(t *testing.T) {
 
 // TestOldTroubleIsToldAsSuch: what an agent reported before it went may be over.
 func TestOldTroubleIsToldAsSuch(t *testing.T) {
-	r := newReports(slog.New(slog.DiscardHandler), nil)
+	r := newReports(slog.New(slog.DiscardHandler), fixedComparisons{})
 	r.now = func() time.Time { return time.Unix(1000, 0) }
 	s := aSession("kea")
 	r.take(s, &ingestv1.Report{Instance: "a", Trouble: "is Kea running?"})
@@ -132,7 +132,7 @@ func TestOldTroubleIsToldAsSuch(t *testing.T) {
 
 // TestReportsAreForATerminal: what a peer says is shown on one, and does not control it.
 func TestReportsAreForATerminal(t *testing.T) {
-	r := newReports(slog.New(slog.DiscardHandler), nil)
+	r := newReports(slog.New(slog.DiscardHandler), fixedComparisons{})
 	r.take(aSession("kea"), &ingestv1.Report{Instance: "a\x1b[2J", Trouble: "no\r\nsuch\u009b file"})
 	if got := r.list()[0].Report; got.GetInstance() != "a [2J" || got.GetTrouble() != "no  such  file" {
 		t.Errorf("instance %q, trouble %q", got.GetInstance(), got.GetTrouble())
@@ -142,7 +142,7 @@ func TestReportsAreForATerminal(t *testing.T) {
 // TestReportsKeepNoMoreThanTheyShow: a message has up to 4 MiB, in texts that are cut, or in fields that nobody knows.
 func TestReportsKeepNoMoreThanTheyShow(t *testing.T) {
 	const size, agents = 1 << 20, 32
-	r := newReports(slog.New(slog.DiscardHandler), nil)
+	r := newReports(slog.New(slog.DiscardHandler), fixedComparisons{})
 	before := heap()
 	for i := range agents {
 		in := &ingestv1.Report{Instance: strings.Repeat("i", size), Trouble: strings.Repeat("t", size)}
@@ -165,7 +165,7 @@ func heap() int64 {
 
 // A session that ended after the same agent's next one began does not end that.
 func TestOldSessionDoesNotEndTheNew(t *testing.T) {
-	r := newReports(slog.New(slog.DiscardHandler), nil)
+	r := newReports(slog.New(slog.DiscardHandler), fixedComparisons{})
 	old, young := aSession("kea"), aSession("kea")
 	r.take(old, &ingestv1.Report{Instance: "a"})
 	r.take(young, &ingestv1.Report{Instance: "a"})
@@ -182,7 +182,7 @@ func TestOldSessionDoesNotEndTheNew(t *testing.T) {
 // TestReportsAreBounded: of too many, an ended session's goes first, and of those the oldest.
 func TestReportsAreBounded(t *testing.T) {
 	now := time.Unix(1000, 0)
-	r := newReports(slog.New(slog.DiscardHandler), nil)
+	r := newReports(slog.New(slog.DiscardHandler), fixedComparisons{})
 	r.now = func() time.Time { now = now.Add(time.Second); return now }
 	r.most = 4
 	var sessions []*localSession

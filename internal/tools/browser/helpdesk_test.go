@@ -28,7 +28,7 @@ func (n *deskNetwork) lease6(address string, device int, host, sender, id, port 
 	if id != "" {
 		id = fmt.Sprintf(`,"relay_id":%q`, id)
 	}
-	fmt.Fprintf(&n.six, `{"address":%q,"duid":"0003000102000000%04x","iaid":1,"valid":7200,"options":[{"code":39,"data":"00%02x%x00"}],`+
+	fmt.Fprintf(&n.six, `{"address":%q,"duid":"0003000102000000%04x","iaid":1,"valid":7170,"options":[{"code":39,"data":"00%02x%x00"}],`+
 		`"sender":%q,"relays":[{"link":"2001:db8:1234:5678::ffff","peer":"fe80::1","interface_id":"%x"%s}]}`+"\n", address, device, len(host), host, sender, port, id)
 }
 
@@ -37,7 +37,7 @@ func (n *deskNetwork) release6(address string) {
 }
 
 func (n *deskNetwork) lease4(address string, device int, host, id, port string) {
-	fmt.Fprintf(&n.four, `{"address":%q,"mac":"02000000%04x","valid":3600,"host_name":%q,"relay_id":%q,"circuit_id":"%x"}`+"\n", address, device, host, id, port)
+	fmt.Fprintf(&n.four, `{"address":%q,"mac":"02000000%04x","valid":3570,"host_name":%q,"relay_id":%q,"circuit_id":"%x"}`+"\n", address, device, host, id, port)
 }
 
 func newDeskNetwork() *deskNetwork {
