@@ -57,8 +57,14 @@ func TestContactIsNoLaterThanItsFirstRead(t *testing.T) {
 // TestDeletionIsNoRelease has the blocks that dhcpd 4.4 writes for a release, and twice when omshell sets state or ends.
 func TestDeletionIsNoRelease(t *testing.T) {
 	const whole, cut = "ends 6 2026/12/26 13:00:00;", "ends 6 2026/12/26 12:29:59;"
+	const promised = " tsfp 6 2026/12/26 14:30:00;"
 	block := func(ends, state string) string {
 		return "lease 192.0.2.8 {\n starts 6 2026/12/26 12:00:00; " + ends + " binding state " + state + "; hardware ethernet 02:00:5e:00:53:08;\n}\n"
+	}
+	f := follow4(t, head+block(whole, "active"), "", at4("12:30:00"))
+	errtest.Must(t, f.write(block(whole+promised, "expired")+block(whole+promised, "free"), os.O_APPEND))
+	if got := f.ends(); len(got) > 0 {
+		t.Errorf("an expiry by a clock that was ahead is reported: %s", got)
 	}
 	for blocks, want := range map[string]string{
 		block(cut, "released") + block(cut, "free"): "RELEASED",
@@ -67,6 +73,7 @@ func TestDeletionIsNoRelease(t *testing.T) {
 		strings.Repeat(block(whole, "reset"), 2):    "DELETED",
 		strings.Repeat(block(cut, "expired"), 2):    "DELETED",
 		strings.Repeat(block("", "free"), 2):        "DELETED",
+		block(whole+promised, "free"):               "DELETED", // the partner's only block
 	} {
 		f := follow4(t, head+block(whole, "active"), "", at4("12:30:00"))
 		errtest.Must(t, f.write(blocks, os.O_APPEND))

@@ -49,6 +49,7 @@ type grant struct {
 	promised     int64  // the end that the client was given, if dhcpd has lost it: see followedBy
 	client       string // the client key from binding.AppendDUID4; empty for a client without a hardware address
 	own          ownGrant
+	hasExpired   bool // this server has written the state expired for it
 }
 
 // classify decides whether the next block of dhcpd -4 ends a lease early. If so, l.status becomes the reason, and l.ends becomes the time
@@ -85,7 +86,15 @@ func (g grants) classify(l *lease, first bool, now int64) {
 	if known {
 		until = before.ends
 	}
-	endedByOperator := l.status == deleted || l.ends == 0 || l.status == released && l.ends == before.ends || l.status == expired && l.ends < before.ends
+	if known && l.status == expired {
+		before.hasExpired = true
+		g[v.Address] = before
+	}
+	// The partner of the server at which an operator has released a lease writes only this block. It looks the same if that server's clock is
+	// ahead, but then that server reports no end, and the lease stays.
+	isFreedByPartner := l.status == free && !before.hasExpired && v.starts == before.starts && l.ends == before.ends && now < l.ends && l.ends < v.tsfp
+	isCutByOperator := (l.status == released && l.ends == before.ends) || (l.status == expired && l.ends < before.ends)
+	endedByOperator := l.status == deleted || l.ends == 0 || isCutByOperator || isFreedByPartner
 	// A failover pair also writes a block when it moves a free address to the other server. For a server that was down, that block is the only
 	// sign of a release. A release also ends before it starts if a clock was set back, but it keeps the start of its lease.
 	keepsStart := known && l.status == released && v.starts == before.starts
