@@ -287,6 +287,9 @@ func (s *Set) NoteKept(src *Source, rec record.Record, e record.Packed) {
 	if src.Trust.LostUntil > s.Clock && x.began == record.Never && src.isEarlierLossOfPartner(rec, e, s.Clock) { // that loss has its doubt
 		return
 	}
+	if s.Level.ChangedPools && s.isOutsidePools(src, e) { // dhcpd drops such a lease when its range has changed
+		return
+	}
 	// A clock that was behind has made the lease look younger, and has been corrected. Without an agent, that could have cost unread leases too.
 	hasRunOutByStamp := int64(int32(uint32(s.Clock/1000)-e.Stamp())) >= int64(e.Valid())
 	if x.justLooked && hasRunOutByStamp && src.LostByClock(e.Generation(), e.Stamp(), e.Valid()) {
@@ -295,6 +298,24 @@ func (s *Set) NoteKept(src *Source, rec record.Record, e record.Packed) {
 	if began := src.resyncOf(e.Generation()).began; x.after < began && began <= x.began && (!x.kept.any || int32(e.Stamp()-x.kept.stamp) >= 0) {
 		src.Trust.LostUntil, *x = max(src.Trust.LostUntil, x.until), suspicion{}
 	}
+}
+
+// isOutsidePools reports whether the source has pools in the subnet of the IPv4 lease e, and none of them has its address.
+func (s *Set) isOutsidePools(src *Source, e record.Packed) bool {
+	octets, links := e.Octets(), s.Links.Snapshot()
+	address, hasPools := netip.AddrFrom4([4]byte(octets[:4])), false
+	for id := range links.Containing(address) {
+		for _, server := range links.Servers(id) {
+			if server.Source != src.Name {
+				continue
+			}
+			if slices.ContainsFunc(server.Pools, func(p netip.Prefix) bool { return p.Contains(address) }) {
+				return false
+			}
+			hasPools = hasPools || len(server.Pools) > 0
+		}
+	}
+	return hasPools
 }
 
 // isEarlierLossOfPartner reports whether another agent's resync has found the lease e missing, and the newest finished resync adds nothing to

@@ -125,6 +125,22 @@ func TestFirstListsOfANewPairShowNoLoss(t *testing.T) {
 	}
 }
 
+func TestLeaseOutsideTheNewPoolsShowsNoLoss(t *testing.T) {
+	for pool, wantDoubt := range map[string]bool{"192.0.2.0/28": true, "192.0.2.0/29": false} {
+		s := storetest.NewDriver()
+		s.SetLevel(level.Max)
+		kept, dropped := storetest.Host4("192.0.2.1", 1, s.Now-60_000), storetest.Host4("192.0.2.9", 2, s.Now)
+		resyncDated(s, storetest.Run("a", 1), 100, storetest.Subnet4("n", "192.0.2.0/24", "192.0.2.0/28"), kept, dropped)
+		s.LookAlone(3, proof.None, "a")
+		s.Now += 20_000
+		resyncDated(s, storetest.Run("a", 2), 100, storetest.Subnet4("n", "192.0.2.0/24", pool), kept)
+		s.WantLeases(t, pool, 2)
+		if isInDoubt(s) != wantDoubt {
+			t.Errorf("with the pool %s: in doubt %v", pool, !wantDoubt)
+		}
+	}
+}
+
 // While the agent a is away, b restarts without the newest lease.
 func TestPartnersAgentEndsASuspicion(t *testing.T) {
 	for name, tc := range map[string]struct {
