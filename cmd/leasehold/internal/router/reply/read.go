@@ -3,14 +3,18 @@
 package reply
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
+	"syscall"
 	"time"
 
 	"golang.org/x/net/bpf"
 	"golang.org/x/net/ipv6"
+	"golang.org/x/sys/unix"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/router/table"
 )
@@ -37,22 +41,42 @@ func Read(ctx context.Context, found func(*table.Exchange)) error {
 		return fmt.Errorf("set up the raw socket: %w", err)
 	}
 	_ = socket.SetReadBuffer(receiveBuffer) // a smaller one is enough unless thousands ask at once
+	raw, err := socket.SyscallConn()
+	if err != nil {
+		return fmt.Errorf("set up the raw socket: %w", err)
+	}
 	m := newMatcher()
-	for packet := make([]byte, 1<<16); ; {
-		n, control, from, err := conn.ReadFrom(packet)
+	for packet, control := make([]byte, 1<<16), ipv6.NewControlMessage(ipv6.FlagInterface); ; {
+		n, source, index, err := receive(raw, packet, control)
 		switch {
 		case ctx.Err() != nil:
 			return nil
 		case err != nil:
 			return fmt.Errorf("read from the raw socket: %w", err)
-		case control == nil || n < udpHeader: // it has come before configure
+		case index == 0 || n < udpHeader: // it has come before configure
 			continue
 		}
-		source, _ := netip.AddrFromSlice(from.(*net.IPAddr).IP)
-		if e := m.take(packet[udpHeader:n], source, arrival{control.IfIndex, time.Now()}); e != nil {
+		if e := m.take(packet[udpHeader:n], source, arrival{index, time.Now()}); e != nil {
 			found(e)
 		}
 	}
+}
+
+// receive waits for a packet, and returns its length, its source and the index of its interface. Package net would also look up the name of
+// that interface, and for this it lists all interfaces after each new session.
+func receive(raw syscall.RawConn, packet, control []byte) (n int, source netip.Addr, index int, err error) {
+	var controlSize int
+	var from unix.Sockaddr
+	failed := raw.Read(func(fd uintptr) bool {
+		n, controlSize, _, from, err = unix.Recvmsg(int(fd), packet, control, 0)
+		return !errors.Is(err, unix.EAGAIN)
+	})
+	if err = cmp.Or(failed, err); err != nil {
+		return 0, netip.Addr{}, 0, err
+	}
+	var parsed ipv6.ControlMessage
+	err = parsed.Parse(control[:controlSize])
+	return n, netip.AddrFrom16(from.(*unix.SockaddrInet6).Addr), parsed.IfIndex, err
 }
 
 // configure asks for the packets to the relay's port, each with its interface.
