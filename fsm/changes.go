@@ -20,13 +20,15 @@ type Change struct {
 //	 0 event      3 bits, kind 2 bits above, reason 3 bits above
 //	of an upsert or an end:
 //	 1 same       1: the DUID, 2: the link name, 4: the chain, 8: the options are those of the upsert or end before it, and left out;
-//	              16: the end has a client-id
+//	              16: the end has a client-id; 32: it has a stamp, from format level 15 on
 //	   age        varint, zigzag, milliseconds
 //	   length     1, of the prefix, plus 192 for IPv4; then as many octets of its address as it has significant ones
 //	   iaid       4
 //	   duid       1 of length, then the octets
 //	of an end with a client-id, then:
 //	   client-id  1 of length, then the octets
+//	of an end with a stamp, then:
+//	   stamp      4
 //	of an upsert, then:
 //	   preferred  4
 //	   valid      4
@@ -52,6 +54,7 @@ const (
 	sameChain
 	sameOptions
 	hasClientID
+	hasStamp
 
 	allSame = sameDUID | sameName | sameChain | sameOptions
 )
@@ -114,6 +117,9 @@ func appendChange(dst []byte, c *Change, before *repeated) []byte {
 		if len(c.ClientID) > 0 {
 			same |= hasClientID
 		}
+		if b.Stamp != 0 {
+			same |= hasStamp
+		}
 	} else {
 		if string(b.LinkName) == string(before.name) {
 			same |= sameName
@@ -133,6 +139,9 @@ func appendChange(dst []byte, c *Change, before *repeated) []byte {
 	}
 	if same&hasClientID != 0 {
 		dst = append(append(dst, byte(len(c.ClientID))), c.ClientID...)
+	}
+	if same&hasStamp != 0 {
+		dst = binary.BigEndian.AppendUint32(dst, b.Stamp)
 	}
 	if c.Event == binding.End {
 		return dst
@@ -245,7 +254,7 @@ func (c *cursor) change(ch *binding.Change, clock binding.Time, before *repeated
 	b := &ch.Binding
 	b.Kind = binding.Kind(head >> 3 & 3)
 	same := c.octet("repetitions")
-	if isEnd := ch.Event == binding.End; !isEnd && same > allSame || isEnd && same&^hasClientID > sameDUID {
+	if isEnd := ch.Event == binding.End; !isEnd && same > allSame || isEnd && same&^(hasClientID|hasStamp) > sameDUID {
 		c.fail("repetitions")
 	}
 	b.LastTransaction = ago(clock, c.varint("age"))
@@ -259,6 +268,11 @@ func (c *cursor) change(ch *binding.Change, clock binding.Time, before *repeated
 	b.DUID = before.duid
 	if same&hasClientID != 0 {
 		ch.ClientID = c.take(int(c.octet("client-id")), "client-id")
+	}
+	if same&hasStamp != 0 {
+		if fixed := c.take(4, "stamp"); fixed != nil {
+			b.Stamp = binary.BigEndian.Uint32(fixed)
+		}
 	}
 	if ch.Event == binding.End {
 		return

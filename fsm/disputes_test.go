@@ -121,9 +121,7 @@ func TestConflictsThatShow(t *testing.T) {
 	}
 }
 
-// TestConflictsBeginAnewWithASnapshot restores a state: what was said before is not known, and says so, and comes again with the
-// next statement.
-func TestConflictsBeginAnewWithASnapshot(t *testing.T) {
+func TestConflictsAreInASnapshot(t *testing.T) {
 	s := newStory(t)
 	s.say("a", 51, upsert(1))
 	s.say("b", 50, of(9, upsert(1)))
@@ -133,22 +131,22 @@ func TestConflictsBeginAnewWithASnapshot(t *testing.T) {
 		t.Errorf("conflicts %+v", c)
 	}
 	g := restore(t, snapshotOf(t, f))
-	if c := g.Conflicts(); len(c.Rows) != 0 || c.Since != s.clock {
-		t.Errorf("after a restore: %+v, want none, since %d", c, s.clock)
+	if c := g.Conflicts(); len(c.Rows) != 1 || c.Since != 0 {
+		t.Errorf("after a restore: %+v", c)
 	}
 	errtest.Must(t, f.Restore(io.NopCloser(bytes.NewReader(snapshotOf(t, f)))))
-	if c := f.Conflicts(); len(c.Rows) != 0 || c.Total[binding.ClientKind] != 1 {
+	if c := f.Conflicts(); len(c.Rows) != 1 || c.Total[binding.ClientKind] != 1 {
 		t.Errorf("counts go on behind a restore: %+v", c)
 	}
 	s.clock += 5000
 	s.say("b", 50, of(9, upsert(1)))
 	apply(t, g, s.logs[len(s.logs)-1])
-	if c := g.Conflicts(); len(c.Rows) != 1 || c.Rows[0].First != s.clock {
+	if c := g.Conflicts(); len(c.Rows) != 1 || c.Rows[0].First != s.clock-5000 || c.Rows[0].Last != s.clock {
 		t.Errorf("stated again: %+v", c)
 	}
 }
 
-// TestConflictsAreBounded has more of them than a node remembers: the newest are known, and how many are not.
+// TestConflictsAreBounded has more of them than a node lists: it says how many it leaves out.
 func TestConflictsAreBounded(t *testing.T) {
 	const n, room = 5000, 4096
 	s, f := newStory(t), newFSM(t)
@@ -169,7 +167,7 @@ func TestConflictsAreBounded(t *testing.T) {
 	}
 	f.ApplyBatch(append([]*raft.Log(nil), s.logs...))
 	c := f.Conflicts()
-	if len(c.Rows) != room || c.Dropped == 0 || c.Rows[room-1].Key.Prefix != address(n-1) {
+	if len(c.Rows) != room || c.Dropped != n-room || c.Rows[0].Key.Prefix != address(0) {
 		t.Errorf("%d rows, %d dropped, the last is %v", len(c.Rows), c.Dropped, c.Rows[len(c.Rows)-1].Key)
 	}
 }

@@ -23,7 +23,7 @@ import (
 func (s *Service) selection(r *adminv1.ForgetRequest) (store.Forget, error) {
 	v := s.node.StaleView()
 	defer v.Release()
-	state, _ := v.Completeness(r.GetSource())
+	state, _ := v.Proofs(r.GetSource())
 	name, known := findAgent(state.Agents, r.GetInstance())
 	what := store.Forget{Missing: r.GetMissing(), Agent: name, Keep: r.GetKeepLeases()}
 	absence, maintenance := r.GetAbsence() != adminv1.Absence_ABSENCE_UNSPECIFIED, r.GetAbsence() == adminv1.Absence_ABSENCE_MAINTENANCE

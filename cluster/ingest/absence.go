@@ -75,7 +75,7 @@ func (s *Service) abandoned() map[string][]string {
 		// Commands, and perhaps other feeders, connect only briefly. Some send resyncs as agents do, but their epochs show that they are not
 		// agents.
 		hadAgent := x.Bindings > 0 && slices.ContainsFunc(x.Epochs, func(e fsm.EpochState) bool { return ingestv1.OfAgent(e.Epoch) })
-		status, _ := v.Completeness(x.Name)
+		status, _ := v.Proofs(x.Name)
 		if needsAgent := hadAgent || status.Expected; !needsAgent || s.local.has(x.Name) {
 			continue
 		}
@@ -91,7 +91,7 @@ func (s *Service) abandoned() map[string][]string {
 func (s *Service) countsAgent(source string) bool {
 	v := s.sessions.View()
 	defer v.Release()
-	status, _ := v.Completeness(source)
+	status, _ := v.Proofs(source)
 	return s.local.hasAgent(source) || slices.ContainsFunc(status.Agents, func(a proof.Agent) bool { return a.Runs })
 }
 

@@ -116,7 +116,7 @@ func end(e *ingestv1.End, held int64) (fsm.Change, *changeError) {
 	}
 	reason, bad := parseReason(e.GetReason())
 	return fsm.Change{AgeMS: age(e.GetAgeMs(), held), Change: binding.Change{Event: binding.End, Reason: reason,
-		Binding: binding.Binding{Kind: kind, Prefix: prefix, DUID: e.GetDuid(), IAID: e.GetIaid()}}}, bad
+		Binding: binding.Binding{Kind: kind, Prefix: prefix, DUID: e.GetDuid(), IAID: e.GetIaid(), Stamp: e.GetStamp()}}}, bad
 }
 
 func parseReason(r ingestv1.Reason) (binding.State, *changeError) {

@@ -36,7 +36,7 @@ func (c *converter) end4(in *ingestv1.End4, held int64) (fsm.Change, *changeErro
 	out := fsm.Change{AgeMS: age(in.GetAgeMs(), held), Change: binding.Change{Event: binding.End}}
 	start := len(c.octets)
 	c.octets = binding.AppendDUID4(c.octets, l.HardwareType, l.HardwareAddress, l.ClientID)
-	out.Binding = binding.Binding{Prefix: netip.PrefixFrom(l.Address, 32), DUID: c.octets[start:len(c.octets):len(c.octets)]}
+	out.Binding = binding.Binding{Prefix: netip.PrefixFrom(l.Address, 32), DUID: c.octets[start:len(c.octets):len(c.octets)], Stamp: in.GetStamp()}
 	if len(l.ClientID) <= binding.MaxOption4 { // no stored lease has a longer one
 		out.ClientID = l.ClientID
 	}

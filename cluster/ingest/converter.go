@@ -38,7 +38,8 @@ type converter struct {
 	scratch []byte // the entry while it is written
 	packed  []byte // the same, packed
 
-	now binding.Time // cluster time, if the batch follows a whole list of its server's leases; else 0
+	now   binding.Time // cluster time, if the batch follows a whole list of its server's leases; else 0
+	level fsm.Switches
 
 	refused    uint64      // bindings of a virtual network in the batch, which may not be stored
 	refusedKey binding.Key // the last of them
@@ -70,6 +71,9 @@ func (c *converter) entry(s fsm.Session, in []byte, held int64) ([]byte, error) 
 			return nil, bad
 		}
 		c.boundAge(&change, held)
+		if change.Event == binding.End && !c.level.Facts {
+			change.Binding.Stamp = 0
+		}
 		c.changes = append(c.changes, change)
 	}
 	if len(c.changes) == 0 {

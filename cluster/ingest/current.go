@@ -197,7 +197,7 @@ func (s *Service) hasReported(l *localSession) bool {
 func (s *Service) isInMaintenance(l *localSession) bool {
 	v := s.sessions.View()
 	defer v.Release()
-	status, _ := v.Completeness(l.session.Source)
+	status, _ := v.Proofs(l.session.Source)
 	return slices.ContainsFunc(status.Agents, func(a proof.Agent) bool { return a.Maintenance != 0 && a.Agent == l.agent() })
 }
 

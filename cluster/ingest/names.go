@@ -27,7 +27,7 @@ func (l *localSession) chooseName(hello *ingestv1.Hello) {
 	v := s.sessions.View()
 	defer v.Release()
 	l.server = serverName{name: clip(hello.GetServer(), maxInstance), servers: int(hello.GetServers())}
-	if status, _ := v.Completeness(l.session.Source); l.nameIsTaken(status.Agents) {
+	if status, _ := v.Proofs(l.session.Source); l.nameIsTaken(status.Agents) {
 		l.server.name = l.hello
 	} else if own := l.keptName(status.Agents); own != "" {
 		l.server.name = own

@@ -190,9 +190,12 @@ func (s *Service) keepComplete(ctx context.Context) {
 func (s *Service) requestResyncs(sessions []*localSession) {
 	v := s.sessions.View()
 	defer v.Release()
-	conflicts := s.sessions.Conflicts().Rows
+	var conflicts []binding.Conflict
+	if !fsm.SwitchesAt(s.sessions.Level()).Facts {
+		conflicts = s.sessions.Conflicts().Rows
+	}
 	for _, l := range sessions {
-		status, _ := v.Completeness(l.session.Source)
+		status, _ := v.Proofs(l.session.Source)
 		needed := slices.ContainsFunc(status.Agents, func(a proof.Agent) bool { return a.NeedsResync && a.Agent == l.agent() })
 		needed = needed || l.hasLeaseThatWinsNow(v, conflicts)
 		needed = needed && (v.HasBegun(l.session.Source, l.session.Epoch) || l.ignored.Load())
@@ -207,7 +210,7 @@ func (s *Service) requestResyncs(sessions []*localSession) {
 	}
 }
 
-// hasLeaseThatWinsNow reports whether an IPv6 lease of the agent has lost against its partner's, and would win now. The store keeps no
+// hasLeaseThatWinsNow reports whether an IPv6 lease of the agent has lost against its partner's, and would win now. Format level 14 keeps no
 // losers, so the agent must send the lease again. There are two cases:
 //
 //   - The loser is later, and nobody has renewed the winner. So the server was not restored: its clock was behind.
@@ -252,7 +255,7 @@ func (s *Service) records(sessions []*localSession) (records []proof.Record) {
 		}
 		r.Source, r.Agent, r.Sole = numbers[l.session.Source], l.agent(), len(connected[l.session.Source]) == 1
 		r.Runs = ingestv1.OfAgent(l.session.Epoch)
-		status, _ := v.Completeness(l.session.Source)
+		status, _ := v.Proofs(l.session.Source)
 		r.Replaces = replacedAgent(status.Agents, connected[l.session.Source], l.follows)
 		if fsm.SwitchesAt(s.sessions.Level()).Watches {
 			l.describeWatch(v, &r)
@@ -269,7 +272,7 @@ func (s *Service) records(sessions []*localSession) (records []proof.Record) {
 	}
 	for _, r := range oldest {
 		// An agent that makes no resync becomes known by its first record. Until it can prove something, it counts as one that polls.
-		status, _ := v.Completeness(v.SourceName(r.Source))
+		status, _ := v.Proofs(v.SourceName(r.Source))
 		if r.Complete > 0 || r.Runs && looking[r.Source] && !status.Expected {
 			r.Polls = r.Polls || r.Complete == 0
 		}

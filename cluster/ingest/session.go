@@ -256,7 +256,7 @@ func (l *localSession) entry(batch *ingestv1.RawBatch, sent time.Time) ([]byte, 
 		return nil, status.Errorf(codes.InvalidArgument, "batch %d has both changes and a resync", s.Sequence)
 	case len(batch.GetChanges()) > 0:
 		held := int64(batch.GetHeldMs()) + time.Since(sent).Milliseconds()
-		l.convert.now = 0
+		l.convert.now, l.convert.level = 0, fsm.SwitchesAt(l.service.sessions.Level())
 		if l.hasListed {
 			l.convert.now = l.service.node.Now()
 		}

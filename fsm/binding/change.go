@@ -34,7 +34,7 @@ func (e Event) String() string {
 //   - Upsert reads the whole Binding.
 //   - End reads Reason, and these fields of Binding: Kind, Prefix, LastTransaction (the time of the end), DUID and IAID. The stored binding
 //     ends only if DUID and IAID both match. An End without a DUID matches any client, because Kea clears the DUID of a declined lease.
-//     For an IPv4 lease it also reads ClientID.
+//     For an IPv4 lease it also reads ClientID. Stamp is that of the ended lease, or 0; below format level 15 it must be 0.
 //   - DefineLink reads Link.
 //   - RemoveLink reads Link.Label.
 type Change struct {

@@ -16,7 +16,7 @@ import (
 // begins are others afterwards; none of them goes back.
 func TestBeginHistoryChangesNothingElse(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s, clock := store.New(), binding.Time(1_790_000_000_000)
+		s, clock := storetest.NewAtNewestLevel(), binding.Time(1_790_000_000_000)
 		for i := range rapid.IntRange(0, 20).Draw(t, "batches") {
 			clock += binding.Time(rapid.IntRange(0, 30_000).Draw(t, "pause"))
 			if rapid.IntRange(0, 5).Draw(t, "maintain") == 0 {

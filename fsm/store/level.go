@@ -6,7 +6,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
-// SetLevel makes the store apply changes by the rules of a format level from now on. A new or restored store has those of the floor.
+// SetLevel makes the store apply changes by the rules of a format level from now on. A new store has those of the floor, and so has one
+// that is restored from an older snapshot.
 func (s *Store) SetLevel(number uint32) {
 	s.begin(0, 0)
 	defer s.mu.Unlock()

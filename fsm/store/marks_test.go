@@ -12,7 +12,7 @@ import (
 
 // TestLinksChangedWhenOthersAreSelected asks for the links of addresses after each of many changes.
 func TestLinksChangedWhenOthersAreSelected(t *testing.T) {
-	s := store.New()
+	s := storetest.NewAtNewestLevel()
 	before := uint64(0)
 	step := func(what string, grows bool, do func()) {
 		t.Helper()

@@ -20,7 +20,7 @@ var pinsOf = fieldtest.Reader[btree.Epochs, []*btree.Pin]("pins")
 // and end. Under the race detector it shows that nothing a view sees is written, nor used again too early.
 func TestReadersWhileWriting(t *testing.T) {
 	const clients, rounds, readers = 300, 60, 4
-	s := store.New()
+	s := storetest.NewAtNewestLevel()
 	storetest.BenchLinks(s)
 	done := make(chan struct{})
 	var wg sync.WaitGroup
@@ -69,7 +69,7 @@ func TestReadersWhileWriting(t *testing.T) {
 
 // FuzzRestore reads octets that are no snapshot, or were one. What is accepted must be written again as it was.
 func FuzzRestore(f *testing.F) {
-	s := store.New()
+	s := storetest.NewAtNewestLevel()
 	storetest.Write(s, 20, 3)
 	v := s.Snapshot()
 	defer v.Release()
@@ -95,7 +95,7 @@ func FuzzRestore(f *testing.F) {
 // TestRestoreOfEveryPrefixFails cuts a snapshot short at every octet.
 func TestRestoreOfEveryPrefixFails(t *testing.T) {
 	slowtest.Skip(t)
-	s := store.New()
+	s := storetest.NewAtNewestLevel()
 	storetest.Write(s, 10, 1)
 	v := s.Snapshot()
 	defer v.Release()

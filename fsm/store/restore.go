@@ -11,8 +11,10 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/link"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
 
 // ErrSnapshot is wrapped by every error about a snapshot that is malformed, inconsistent, or of an unknown version.
@@ -63,7 +65,7 @@ func (x *restorer) u64() uint64 { return binary.LittleEndian.Uint64(x.next(8)) }
 func (x *restorer) header() error {
 	s := x.s
 	magic := string(x.next(len(snapshotMagic)))
-	if x.err == nil && !slices.Contains([]string{firstMagic, sessionsMagic, snapshotMagic}, magic) {
+	if x.err == nil && !slices.Contains([]string{firstMagic, sessionsMagic, level14Magic, snapshotMagic}, magic) {
 		return fmt.Errorf("%w: begins with %q, want %q", ErrSnapshot, magic, snapshotMagic)
 	}
 	s.context.Index, s.context.Clock, s.table.Change = x.u64(), binding.Time(x.u64()), x.u64()
@@ -89,7 +91,7 @@ func (x *restorer) header() error {
 	} else if err := s.sources.ParseResyncs(resyncs); err != nil {
 		return err
 	}
-	if magic != snapshotMagic {
+	if magic == firstMagic || magic == sessionsMagic {
 		s.sources.InferCompleteness()
 		return nil
 	}
@@ -97,7 +99,37 @@ func (x *restorer) header() error {
 	if err != nil {
 		return err
 	}
-	return s.sources.ParseCompleteness(completeness, &s.rules.Reselected, &s.rules.Patrol)
+	if err := s.sources.ParseCompleteness(completeness, &s.rules.Reselected, &s.rules.Patrol); err != nil || magic == level14Magic {
+		return err
+	}
+	return x.facts()
+}
+
+func (x *restorer) facts() error {
+	servers, err := x.piece("servers")
+	if err != nil {
+		return err
+	}
+	if err := x.s.sources.ParseServers(servers); err != nil {
+		return err
+	}
+	derived := x.s.rules.Derived
+	x.s.context.Level = level.At(factsLevel)
+	if derived.Review, err = table.ReadFactsKey(x.next(table.FactsKeyOctets)); err != nil {
+		return err
+	}
+	for size := x.u16(); size > 0; size = x.u16() {
+		key, err := table.ReadFactsKey(x.next(table.FactsKeyOctets))
+		due := binding.Time(x.u64())
+		octets := x.next(int(size))
+		if err = cmp.Or(x.err, err); err != nil {
+			return err
+		}
+		if err := derived.RestoreFacts(&key, octets, due); err != nil {
+			return err
+		}
+	}
+	return x.err
 }
 
 // piece reads a length, and then that many octets of the snapshot.

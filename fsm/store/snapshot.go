@@ -11,13 +11,15 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/btree"
+	"github.com/leasehold/leasehold/fsm/store/internal/copies"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/table"
 	"github.com/leasehold/leasehold/internal/prefetch"
 )
 
 // The snapshot of a store, all numbers little endian:
 //
-//	magic        8   "LHSTORE" and the version: 3; 2 below format level 10; 1 below level 6
+//	magic        8   "LHSTORE" and the version: 4; 3 below format level 15; 2 below level 10; 1 below level 6
 //	index        8
 //	clock        8
 //	mark         8   of the newest change
@@ -32,7 +34,10 @@ import (
 //	  trust          of an IPv4 source: vouched 8, lost until 8, longest 4; with their flags: firm until 8, loss found 8
 //	links            4 octets of length, then the link table
 //	resyncs          from version 2 on: 4 octets of length, then what internal/source/codec_resync.go says
-//	completeness     of version 3: 4 octets of length, then what internal/source/codec_complete.go says
+//	completeness     from version 3 on: 4 octets of length, then what internal/source/codec_complete.go says
+//	servers          of version 4: 4 octets of length, then what internal/source/codec_server.go says
+//	review      19   of version 4: how far the review of facts has got, as a key: concern 1, address 16, length 1, delegated 1
+//	facts            of version 4, in order, each: size 2, key 19, due 8, then what internal/copies/codec.go says; at their end size 0
 //	records          in order, each: size 2, place 8, then that many octets of record
 //	end          2   size 0
 //	records      8   how many
@@ -41,8 +46,10 @@ import (
 const (
 	firstMagic     = "LHSTORE\x01" // only read
 	sessionsMagic  = "LHSTORE\x02" // only read
-	snapshotMagic  = "LHSTORE\x03"
+	level14Magic   = "LHSTORE\x03"
+	snapshotMagic  = "LHSTORE\x04"
 	snapshotBuffer = 1 << 16
+	factsLevel     = 15 // the first format level with snapshotMagic
 )
 
 // snapshotWriter gathers what is written and counts it.
@@ -68,7 +75,9 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 		return 0, fmt.Errorf("write store snapshot: %w", ErrStale)
 	}
 	s := &snapshotWriter{w: w, buf: make([]byte, 0, 2*snapshotBuffer)}
-	s.header(v.state, encodedLinks)
+	if s.header(v.state, encodedLinks); v.sources.Level.Facts {
+		s.facts(v.state)
+	}
 	var p btree.Path
 	if p.Seek(v.table.Clients.Root, v.table.Clients.Height, &record.Key{}) {
 		for ok := p.Settle(); ok && s.err == nil; {
@@ -96,7 +105,11 @@ func (s *snapshotWriter) flush(keep int) {
 }
 
 func (s *snapshotWriter) header(st *state, encodedLinks []byte) {
-	b := append(s.buf, snapshotMagic...)
+	magic := level14Magic
+	if st.sources.Level.Facts {
+		magic = snapshotMagic
+	}
+	b := append(s.buf, magic...)
 	b = binary.LittleEndian.AppendUint64(b, st.sources.Index)
 	b = binary.LittleEndian.AppendUint64(b, uint64(st.sources.Clock))
 	b = binary.LittleEndian.AppendUint64(b, st.table.Change)
@@ -110,6 +123,21 @@ func (s *snapshotWriter) header(st *state, encodedLinks []byte) {
 	b = append(binary.LittleEndian.AppendUint32(b, uint32(len(completeness))), completeness...)
 	s.buf = b
 	s.flush(snapshotBuffer)
+}
+
+func (s *snapshotWriter) facts(st *state) {
+	servers := st.sources.AppendServers(nil)
+	s.buf = st.review.Append(append(binary.LittleEndian.AppendUint32(s.buf, uint32(len(servers))), servers...))
+	for concern := range copies.Concerns {
+		st.table.EachFacts(concern, func(a record.Address, octets []byte, due binding.Time) bool {
+			key := table.FactsKey{Concern: concern, Address: a}
+			s.buf = key.Append(binary.LittleEndian.AppendUint16(s.buf, uint16(len(octets))))
+			s.buf = append(binary.LittleEndian.AppendUint64(s.buf, uint64(due)), octets...)
+			s.flush(snapshotBuffer)
+			return s.err == nil
+		})
+	}
+	s.buf = binary.LittleEndian.AppendUint16(s.buf, 0)
 }
 
 // client writes the records of the client at p, and moves p to the next client. It returns false at the end.

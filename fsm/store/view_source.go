@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/rules"
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
@@ -12,15 +13,26 @@ import (
 
 var _ proof.Judge = (*View)(nil)
 
+func (v *View) facts() rules.FactsView {
+	return rules.FactsView{Table: &v.table, Sources: &v.sources, Withheld: &v.withheld}
+}
+
 // Grace returns how long an overdue lease is kept.
 func (v *View) Grace() time.Duration { return time.Duration(v.sources.Grace) * time.Millisecond }
 
-// Completeness returns how complete the leases of a source are. ok is false for an unknown source.
-func (v *View) Completeness(name string) (status proof.Status, ok bool) {
+// Proofs returns how complete the leases of a source are. ok is false for an unknown source.
+func (v *View) Proofs(name string) (status proof.Status, ok bool) {
 	return v.sources.Completeness(name, func(a netip.Addr) bool {
 		_, _, leased := v.FindAddress(a)
 		return leased
 	})
+}
+
+// Completeness is Proofs with the single IPv4 leases that get no answer. It may have to read thousands of them.
+func (v *View) Completeness(name string) (status proof.Status, ok bool) {
+	status, ok = v.Proofs(name)
+	v.facts().AddToStatus(name, &status)
+	return status, ok
 }
 
 // IsWatched reports whether an agent watches each IPv6 source that expects one. If so, Unwatched finds nothing.
@@ -40,13 +52,19 @@ func (v *View) Unwatched(links []binding.LinkID, now binding.Time) string {
 //
 // In each case the source whose lease of the address has run out must prove it, too.
 func (v *View) JudgeAddress(s *proof.Set, a netip.Addr, holder uint16, now binding.Time) (binding.Vacancy, proof.Doubt) {
+	if doubt := v.facts().DoubtOfAddress(s, a, now); doubt.Is {
+		return binding.InDoubt, doubt
+	}
 	return v.sources.JudgeAddress(s, a, holder, now)
 }
 
 // JudgeClients returns whether the view has all IPv4 leases with a key that is no address: see proof.Judge. Any server may have the client,
 // so all sources must prove it.
 func (v *View) JudgeClients(s *proof.Set, k proof.Key, matches func(duid []byte, e *binding.Entry) bool, now binding.Time) proof.Doubt {
-	return v.sources.JudgeClients(s, k, matches, now)
+	if doubt := v.sources.JudgeClients(s, k, matches, now); doubt.Is {
+		return doubt
+	}
+	return v.facts().DoubtOfClients(s, matches, now)
 }
 
 // HasSeveralSources reports whether an IPv4 address is in pools of more than one source.

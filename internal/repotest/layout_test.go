@@ -80,7 +80,7 @@ func forbidden(dir, other string) string {
 	case slices.Contains([]string{"fieldtest", "keatest", "storetest"}, filepath.Base(other)) && !strings.HasSuffix(dir, "test"):
 		return "only tests reach into the parts of another package"
 	case in(dir, storeParts) && in(other, "fsm/store") && !strings.HasSuffix(dir, "test") && !isStoreArrow(filepath.Base(dir), filepath.Base(other)):
-		return "in the store, imports go from rules to table and source, from table to btree, and from all to record"
+		return "in the store, imports go from rules to table and source, from these three to copies, from table to btree, and from all to record"
 	case in(dir, nodeParts) && (other == "cluster" || in(other, nodeParts) && !isNodeArrow(filepath.Base(dir), filepath.Base(other))):
 		return "the parts of a node import each other only along the arrows of cluster/DESIGN.md, and none imports the Node"
 	case in(dir, "cluster") && in(other, "protocol"), in(dir, "fsm") && in(other, "protocol"):
@@ -104,7 +104,7 @@ const storeParts = "fsm/store/internal"
 
 // isStoreArrow reports whether one part of the store may import another.
 func isStoreArrow(from, to string) bool {
-	return to == "record" || slices.Contains(map[string][]string{"rules": {"table", "source"}, "table": {"btree"}}[from], to)
+	return to == "record" || slices.Contains(map[string][]string{"rules": {"table", "source", "copies"}, "level14": {"rules", "table", "source"}, "source": {"copies"}, "table": {"btree", "copies"}}[from], to)
 }
 
 const nodeParts = "cluster/internal"

@@ -81,7 +81,7 @@ func (w *agentWait) endingBy(by binding.Time) map[string]uint64 {
 	}
 	ending := v.Overdue(by.Add(-v.Grace()), w.endedUpTo().Add(-v.Grace()), w.knownUpTo)
 	for _, x := range w.sources.sm.Sources() {
-		switch status, _ := v.Completeness(x.Name); {
+		switch status, _ := v.Proofs(x.Name); {
 		case status.Expected:
 		case isFedByProgram(x, status) && ranOut[x.Name] > 0:
 			ending[x.Name] = ranOut[x.Name]

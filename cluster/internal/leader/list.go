@@ -53,7 +53,7 @@ func (t *term) reviewList(ctx context.Context, busy map[string]binding.Time) boo
 // busy has when each source was last seen delivering, so that its feeder has time to connect again.
 func (t *term) staysListed(v *store.View, source string, since binding.Time, busy map[string]binding.Time) bool {
 	now := t.time.Now()
-	status, _ := v.Completeness(source)
+	status, _ := v.Proofs(source)
 	connected, delivered := t.feeds(source)
 	if connected && !delivered {
 		busy[source] = now
@@ -73,7 +73,7 @@ func (s *sources) toList(now binding.Time) []uint16 {
 	long := now.Sub(s.lastEnded()) >= s.cfg.OutageGap // otherwise no lease has run out unseen: clients renew long before the end
 	mayHaveKept := map[string]bool{}
 	for _, x := range s.sm.Sources() {
-		status, _ := v.Completeness(x.Name)
+		status, _ := v.Proofs(x.Name)
 		mayHaveKept[x.Name] = status.Expected || long && x.Bindings > 0 && isFedByProgram(x, status)
 	}
 	for _, x := range v.Sources() {
@@ -90,7 +90,7 @@ func (s *sources) listsPrograms(now binding.Time) bool {
 	defer v.Release()
 	since, listed := v.Awaited()
 	return now.Sub(since) < s.cfg.AwaitAgents && slices.ContainsFunc(listed, func(number uint16) bool {
-		status, _ := v.Completeness(v.SourceName(number))
+		status, _ := v.Proofs(v.SourceName(number))
 		return !hasAgent(status)
 	})
 }

@@ -91,7 +91,7 @@ func (t *term) lacksAgent() bool {
 	v := t.sm.View()
 	defer v.Release()
 	return slices.ContainsFunc(v.Sources(), func(x store.Source) bool {
-		status, _ := v.Completeness(x.Name)
+		status, _ := v.Proofs(x.Name)
 		return status.Expected && t.time.Now().Sub(status.Complete) > callPatience/2
 	})
 }

@@ -25,7 +25,7 @@ const (
 // TestRollingUpgrade replaces the version that all nodes run, one node after the other and the leader last, while requestors ask
 // and feeders feed all the time. The first node goes back once: that must be possible until all have been replaced. A new node leads before
 // the last one is replaced. An agent of the release feeds the old cluster, the mixed one under either leader, and the new one. Then the
-// stanzas of the nodes' files move into the policy, and a node joins with an empty data directory.
+// stanzas of the nodes' files move into the policy, and a node joins with an empty data directory. A conflict of two sources survives all that.
 func TestRollingUpgrade(t *testing.T) {
 	former := formerBinary(t, lastRelease)
 	c := startConfigured(t, localcluster.Config{Binary: former, Dir: t.TempDir(), Nodes: 3, Set: []string{"drain={delay: 1s, timeout: 2s}", "bulk.max_connections=100"}})
@@ -36,6 +36,8 @@ func TestRollingUpgrade(t *testing.T) {
 		restart(t, n, n == leader)
 	}
 	order := leaderLast(c, leader)
+	pushTo(t, c, "red", `{"address":"192.0.2.9","mac":"02:00:00:00:00:01","valid":7200}`)
+	pushTo(t, c, "blue", `{"address":"192.0.2.9","mac":"02:00:00:00:00:02","valid":7200}`)
 	replace(order[0], clitest.Binary(t))
 	replace(order[0], former)
 	said := startFormerAgent(t, former, c)
@@ -59,6 +61,12 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	l.finish()
 	joinEmpty(t, c, leaderLast(c, leaderOf(t, c))[0])
+	for _, n := range c.Nodes {
+		out, err := exec.Command(clitest.Binary(t), "bindings", "--conflicts", "--cluster", n.GRPC).CombinedOutput()
+		if !strings.Contains(string(out), "192.0.2.9") {
+			t.Errorf("%s has lost the conflict from before the upgrade: %v\n%s", n.Name, err, out)
+		}
+	}
 }
 
 // joinEmpty lets a node join again with an empty data directory. It must get the state of the others.
@@ -123,10 +131,15 @@ func handLeadershipTo(t *testing.T, n *localcluster.Node) {
 // pushIPv4 feeds the end of an IPv4 lease, which changes nothing that the load looks at.
 func pushIPv4(t *testing.T, c *localcluster.Cluster) {
 	t.Helper()
-	push := exec.Command(clitest.Binary(t), "feed", "push", "--give-up", "1m", "--source", "ipv4", "--cluster", strings.Join(c.GRPC(), ","))
-	push.Stdin = strings.NewReader(`{"change":"end","address":"192.0.2.7","reason":"released"}` + "\n")
+	pushTo(t, c, "ipv4", `{"change":"end","address":"192.0.2.7","reason":"released"}`)
+}
+
+func pushTo(t *testing.T, c *localcluster.Cluster, source, line string) {
+	t.Helper()
+	push := exec.Command(clitest.Binary(t), "feed", "push", "--give-up", "1m", "--source", source, "--cluster", strings.Join(c.GRPC(), ","))
+	push.Stdin = strings.NewReader(line + "\n")
 	if said, err := push.CombinedOutput(); err != nil {
-		t.Errorf("push of IPv4: %v\n%s", err, said)
+		t.Errorf("push to %s: %v\n%s", source, err, said)
 	}
 }
 

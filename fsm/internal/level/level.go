@@ -14,10 +14,11 @@ type Switches struct {
 	Watches      bool // the log says which IPv6 sources an agent watches, and which servers do not write their lease files
 	EndlessGrace bool // the grace time may be unlimited, and is by default
 	ChangedPools bool // a missing lease outside the pools of its subnet is no sign of a loss
+	Facts        bool // the store keeps what each server has, and derives the lease of an address
 }
 
 // At returns the switches of a level.
 func At(level uint32) Switches {
 	on := level > Floor
-	return Switches{Watches: on, EndlessGrace: on, ChangedPools: on}
+	return Switches{Watches: on, EndlessGrace: on, ChangedPools: on, Facts: on}
 }

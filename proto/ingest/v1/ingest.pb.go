@@ -1083,14 +1083,17 @@ func (x *RelayLevel) GetOptions() []byte {
 }
 
 type End struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          Kind                   `protobuf:"varint,1,opt,name=kind,proto3,enum=leasehold.ingest.v1.Kind" json:"kind,omitempty"`
-	Address       []byte                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
-	PrefixLength  uint32                 `protobuf:"varint,3,opt,name=prefix_length,json=prefixLength,proto3" json:"prefix_length,omitempty"`
-	Duid          []byte                 `protobuf:"bytes,4,opt,name=duid,proto3" json:"duid,omitempty"`   // the client's DUID; if empty, the lease ends regardless of which client has it
-	Iaid          uint32                 `protobuf:"fixed32,5,opt,name=iaid,proto3" json:"iaid,omitempty"` // ignored when duid is empty
-	Reason        Reason                 `protobuf:"varint,6,opt,name=reason,proto3,enum=leasehold.ingest.v1.Reason" json:"reason,omitempty"`
-	AgeMs         int64                  `protobuf:"zigzag64,7,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // milliseconds since the lease ended, by the source's clock
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Kind         Kind                   `protobuf:"varint,1,opt,name=kind,proto3,enum=leasehold.ingest.v1.Kind" json:"kind,omitempty"`
+	Address      []byte                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	PrefixLength uint32                 `protobuf:"varint,3,opt,name=prefix_length,json=prefixLength,proto3" json:"prefix_length,omitempty"`
+	Duid         []byte                 `protobuf:"bytes,4,opt,name=duid,proto3" json:"duid,omitempty"`   // the client's DUID; if empty, the lease ends regardless of which client has it
+	Iaid         uint32                 `protobuf:"fixed32,5,opt,name=iaid,proto3" json:"iaid,omitempty"` // ignored when duid is empty
+	Reason       Reason                 `protobuf:"varint,6,opt,name=reason,proto3,enum=leasehold.ingest.v1.Reason" json:"reason,omitempty"`
+	AgeMs        int64                  `protobuf:"zigzag64,7,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // milliseconds since the lease ended, by the source's clock
+	// Lease.stamp of the lease that has ended; 0 if unknown. With it, the end also applies to a partner's copy of that transaction,
+	// whatever the clocks say.
+	Stamp         uint32 `protobuf:"fixed32,8,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1170,6 +1173,13 @@ func (x *End) GetReason() Reason {
 func (x *End) GetAgeMs() int64 {
 	if x != nil {
 		return x.AgeMs
+	}
+	return 0
+}
+
+func (x *End) GetStamp() uint32 {
+	if x != nil {
+		return x.Stamp
 	}
 	return 0
 }
@@ -1310,6 +1320,7 @@ type End4 struct {
 	ClientId        []byte                 `protobuf:"bytes,4,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"` // if a pair of servers has the lease with another client-id, it stays
 	Reason          Reason                 `protobuf:"varint,5,opt,name=reason,proto3,enum=leasehold.ingest.v1.Reason" json:"reason,omitempty"`
 	AgeMs           int64                  `protobuf:"zigzag64,6,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // milliseconds since the lease ended, by the source's clock
+	Stamp           uint32                 `protobuf:"fixed32,7,opt,name=stamp,proto3" json:"stamp,omitempty"`               // as in End
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1382,6 +1393,13 @@ func (x *End4) GetReason() Reason {
 func (x *End4) GetAgeMs() int64 {
 	if x != nil {
 		return x.AgeMs
+	}
+	return 0
+}
+
+func (x *End4) GetStamp() uint32 {
+	if x != nil {
+		return x.Stamp
 	}
 	return 0
 }
@@ -2386,7 +2404,7 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\thop_count\x18\x01 \x01(\rR\bhopCount\x12!\n" +
 	"\flink_address\x18\x02 \x01(\fR\vlinkAddress\x12!\n" +
 	"\fpeer_address\x18\x03 \x01(\fR\vpeerAddress\x12\x18\n" +
-	"\aoptions\x18\x04 \x01(\fR\aoptions\"\xe7\x01\n" +
+	"\aoptions\x18\x04 \x01(\fR\aoptions\"\xfd\x01\n" +
 	"\x03End\x12-\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x19.leasehold.ingest.v1.KindR\x04kind\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\fR\aaddress\x12#\n" +
@@ -2394,7 +2412,8 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\x04duid\x18\x04 \x01(\fR\x04duid\x12\x12\n" +
 	"\x04iaid\x18\x05 \x01(\aR\x04iaid\x123\n" +
 	"\x06reason\x18\x06 \x01(\x0e2\x1b.leasehold.ingest.v1.ReasonR\x06reason\x12\x15\n" +
-	"\x06age_ms\x18\a \x01(\x12R\x05ageMs\"\xd9\x02\n" +
+	"\x06age_ms\x18\a \x01(\x12R\x05ageMs\x12\x14\n" +
+	"\x05stamp\x18\b \x01(\aR\x05stamp\"\xd9\x02\n" +
 	"\x06Lease4\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\fR\aaddress\x12#\n" +
 	"\rhardware_type\x18\x02 \x01(\rR\fhardwareType\x12)\n" +
@@ -2407,14 +2426,15 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\x10relay_agent_info\x18\t \x01(\fR\x0erelayAgentInfo\x12\x1b\n" +
 	"\thost_name\x18\n" +
 	" \x01(\fR\bhostName\x12!\n" +
-	"\fvendor_class\x18\v \x01(\fR\vvendorClass\"\xd9\x01\n" +
+	"\fvendor_class\x18\v \x01(\fR\vvendorClass\"\xef\x01\n" +
 	"\x04End4\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\fR\aaddress\x12#\n" +
 	"\rhardware_type\x18\x02 \x01(\rR\fhardwareType\x12)\n" +
 	"\x10hardware_address\x18\x03 \x01(\fR\x0fhardwareAddress\x12\x1b\n" +
 	"\tclient_id\x18\x04 \x01(\fR\bclientId\x123\n" +
 	"\x06reason\x18\x05 \x01(\x0e2\x1b.leasehold.ingest.v1.ReasonR\x06reason\x12\x15\n" +
-	"\x06age_ms\x18\x06 \x01(\x12R\x05ageMs\"\xfa\x01\n" +
+	"\x06age_ms\x18\x06 \x01(\x12R\x05ageMs\x12\x14\n" +
+	"\x05stamp\x18\a \x01(\aR\x05stamp\"\xfa\x01\n" +
 	"\x04Link\x12\x14\n" +
 	"\x05label\x18\x01 \x01(\tR\x05label\x12\x14\n" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x1a\n" +

@@ -9,7 +9,7 @@ import (
 )
 
 // Two agents of one database send the same changes, and one of them is later. Its end of a lease must not end the next lease of that address, which
-// the other agent has sent already. In a source with two agents, the cluster ignores the older report (overtaken, in fsm/store). But
+// the other agent has sent already. The cluster applies an end only to the ended transaction and older ones. But
 // Kea's times are whole seconds, so that fails if a lease, its end and the next lease come within moments.
 //
 // The end of such a young lease is held. If the next lease comes meanwhile, it takes the place of the end. Otherwise the end is sent after a

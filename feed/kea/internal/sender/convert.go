@@ -114,20 +114,22 @@ func (c *converter) sendLease(ctx context.Context, r *record.Row, now time.Time)
 // sendEnd sends that an address is no longer leased. Kea does not always record when the lease ended. It does not write the time of a release, and may
 // list a declined lease for a day. With flush-reclaimed-timer-wait-time 0, it deletes an expired lease like a released one.
 //
-// So sendEnd dates the end only a little after the last transaction that this Kea knows. The cluster then ends the lease of that transaction, whichever
-// agent has reported it, but keeps a lease that another server has given later. If the row has no transaction, the address counts as free since the time
-// noticed.
+// So sendEnd names the last transaction that this Kea knows, and dates the end only a little after it. The cluster then ends the lease of that
+// transaction, whichever agent has reported it, but keeps a lease that another server has given later. If the row has no transaction, the address
+// counts as free since the time noticed.
 func (c *converter) sendEnd(ctx context.Context, r *record.Row, now, noticed time.Time) error {
-	age := c.sink.Now().Sub(noticed).Milliseconds()
+	age, stamp := c.sink.Now().Sub(noticed).Milliseconds(), uint32(0)
 	if r.Transaction() > 0 {
-		age = max(age, now.UnixMilli()-r.Transaction()*1000-keastate.SameTime.Milliseconds())
+		age, stamp = max(age, now.UnixMilli()-r.Transaction()*1000-keastate.SameTime.Milliseconds()), uint32(r.Transaction())
 	}
 	if r.IPv4() {
 		l := r.Lease4()
-		return c.sink.Change(ctx, lease4.End(&l, endReason(r), age))
+		end := lease4.End(&l, endReason(r), age)
+		end.GetEnd4().Stamp = stamp
+		return c.sink.Change(ctx, end)
 	}
 	a := r.Prefix.Masked().Addr().As16()
-	e := &ingestv1.End{Kind: ingestv1.Kind(r.Kind), Address: a[:], PrefixLength: uint32(r.Prefix.Bits()), Reason: endReason(r), AgeMs: age}
+	e := &ingestv1.End{Kind: ingestv1.Kind(r.Kind), Address: a[:], PrefixLength: uint32(r.Prefix.Bits()), Reason: endReason(r), AgeMs: age, Stamp: stamp}
 	if r.State != record.StateRegistered { // in a registration, the DUID is that of the client that has registered
 		e.Duid, e.Iaid = r.DUID, r.IAID
 	}

@@ -19,7 +19,7 @@ import (
 // gets that memory back, and then it is used again, while an older view and the state stay as they are.
 func TestMemoryOfViewsGoesBack(t *testing.T) {
 	slowtest.Skip(t)
-	s := store.New()
+	s := storetest.NewAtNewestLevel()
 	storetest.Write(s, 5000, 200)
 	oldest := s.View()
 	defer oldest.Release()
@@ -63,7 +63,7 @@ func TestMemoryOfViewsGoesBack(t *testing.T) {
 
 // TestNoMemoryIsLostWhenTreesShrink lets all leases of a store run out, so that pages and leaves merge, with and without a view of them.
 func TestNoMemoryIsLostWhenTreesShrink(t *testing.T) {
-	s := store.New()
+	s := storetest.NewAtNewestLevel()
 	storetest.Write(s, 20_000, 600)
 	later := storetest.Context(s).Clock
 	for round := 0; storetest.Table(s).Sums.Active+storetest.Table(s).Sums.Ended > 0; round++ {
@@ -82,7 +82,7 @@ func TestNoMemoryIsLostWhenTreesShrink(t *testing.T) {
 
 // TestPinnedGrowsAndGoes checks what a view says that it costs.
 func TestPinnedGrowsAndGoes(t *testing.T) {
-	s := store.New()
+	s := storetest.NewAtNewestLevel()
 	storetest.Write(s, 100, 3)
 	v, w := s.View(), s.View()
 	if v.Pinned() != 0 {
@@ -103,7 +103,7 @@ func TestPinnedGrowsAndGoes(t *testing.T) {
 // TestViewsKeepTogether holds a view after each of many writes: the oldest one says what all of them keep, whichever are released between,
 // and letting go of the oldest ones bounds it.
 func TestViewsKeepTogether(t *testing.T) {
-	s := store.New()
+	s := storetest.NewAtNewestLevel()
 	storetest.Write(s, 2000, 10)
 	kept := func() (octets int64) {
 		for _, p := range storetest.Clients(s).Epochs.Pins() {

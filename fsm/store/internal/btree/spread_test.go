@@ -3,7 +3,6 @@ package btree_test
 import (
 	"testing"
 
-	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/btree"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
@@ -32,7 +31,7 @@ func fillOfPairs(t *btree.Index) (leaves int, full float64) {
 }
 
 func TestFillAfterRandomInserts(t *testing.T) {
-	s := store.New()
+	s := storetest.NewAtNewestLevel()
 	storetest.BenchLinks(s)
 	storetest.FillStore(t, s, 100_000)
 	pages, full := fillOf(storetest.Clients(s))

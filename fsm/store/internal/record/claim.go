@@ -171,3 +171,21 @@ func (e *Entry) FindHeirClaim() (claim Claim, found bool) {
 	}
 	return Claim{}, false
 }
+
+// SetExpiry sets what Expiry returns, rounded up to a second.
+func (x *Claim) SetExpiry(t binding.Time) { x.expires = uint32(min(max(t/1000+1, 0), math.MaxUint32)) }
+
+// SecondsAfter returns by how much the claim x outlasts that of the lease's owner. If the two have one lifetime, that is the difference of
+// their stamps.
+func (x *Claim) SecondsAfter(owner *Claim) int64 { return int64(x.expires) - int64(owner.expires) }
+
+// SetSecondsAfter sets what SecondsAfter returns.
+func (x *Claim) SetSecondsAfter(owner *Claim, seconds int64) {
+	x.expires = owner.expires + uint32(seconds)
+}
+
+// Equal reports whether two values have the same claims, in the same order.
+func (x *Claim) Equal(y *Claim) bool {
+	isSameFirst := x.Source == y.Source && x.Generation == y.Generation && x.expires == y.expires
+	return isSameFirst && bytes.Equal(x.LinkName, y.LinkName) && bytes.Equal(x.Further, y.Further)
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/rules"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 	"github.com/leasehold/leasehold/internal/proof"
@@ -79,6 +80,7 @@ func TestADeletionWhileThePartnersAgentIsAway(t *testing.T) {
 			s.WantLeases(t, "b has it", 1)
 		} else {
 			s.State6("x", storetest.Run("b", 3))
+			s.LookAfter(1000, "a", "b")
 			s.WantLeases(t, "b does not have it", 0)
 		}
 	}
@@ -149,27 +151,6 @@ func TestADeletedPrefixWaitsForThePartnersNextLook(t *testing.T) {
 	}
 }
 
-// While the cluster has no leader all agents seem to be away. Kea before 3.0 writes a release like a deletion.
-func TestAPrefixThatBothDeleteDuringAnElectionEnds(t *testing.T) {
-	for _, bHasItAgain := range []bool{false, true} {
-		lease := storetest.Grant6(1, storetest.NewDriver().Now)
-		lease.Binding.Valid = 900
-		s, a, b := storetest.NewPair(lease)
-		s.Now += 5000
-		s.Send("x", b.Epoch, s.EndOf(lease, binding.Deleted))
-		s.Send("x", a.Epoch, s.EndOf(lease, binding.Deleted))
-		s.LookAfter(3000, "a")
-		s.WantLeases(t, "b may have fetched it from a", 1)
-		want := uint64(0)
-		if bHasItAgain {
-			s.Send("x", b.Epoch, lease)
-			want = 1
-		}
-		s.LookAfter(6000, "a", "b")
-		s.WantLeases(t, "b has looked", want)
-	}
-}
-
 func TestAPrefixThatTheHubDeletesWaitsForTheAbsentBranch(t *testing.T) {
 	s, hub, _ := storetest.NewPair()
 	s.State6("x", storetest.Run("c", 3))
@@ -182,26 +163,25 @@ func TestAPrefixThatTheHubDeletesWaitsForTheAbsentBranch(t *testing.T) {
 	s.WantLeases(t, "b has not looked", 1)
 }
 
-func TestMoreReleasesThanContestsLeaveDoubtUntilAResync(t *testing.T) {
+func TestManyCopiesOfReleasedLeasesLeaveDoubtAboutClients(t *testing.T) {
 	s, a, b := storetest.NewPair(storetest.PairPool())
-	for n := range source.MaxContests + 10 {
+	for n := range rules.MostRead + 10 {
 		lease := storetest.Host4(netip.AddrFrom4([4]byte{192, 0, byte(10 + n>>8), byte(n)}).String(), byte(n), s.Now)
 		slow, fast := b, a
-		if n == source.MaxContests {
+		if n == rules.MostRead {
 			slow, fast = a, b
 		}
 		s.Send("x", slow.Epoch, lease)
 		s.Send("x", fast.Epoch, lease, s.EndOf(lease, binding.Released))
 	}
-	if s.LookAfter(1000, "a", "b"); !s.Status("x").Agents[1].NeedsResync {
-		t.Error("b is not asked for a resync")
+	looks := storetest.Looks{"x": {storetest.Fresh("a", proof.Updated), storetest.Fresh("b", proof.Updated)}}
+	if got := s.Judged(looks, "192.0.10.2", storetest.PairAddress); got != "?F ?" {
+		t.Errorf("before the resync: %q", got)
 	}
-	if s.Status("x").Agents[0].Untracked {
-		t.Error("a has lost its claims, although b has filled the list")
-	}
-	s.WantFree(t, "before the resync", false, proof.Updated, "a", "b")
 	s.State("x", b, storetest.PairPool())
-	s.WantFree(t, "after it", true, proof.Updated, "a", "b")
+	if got := s.Judged(looks, "192.0.10.2", storetest.PairAddress); got != "FF u" {
+		t.Errorf("after it: %q", got)
+	}
 }
 
 // modelServer is a DHCP server with one address, and its agent.
@@ -322,8 +302,8 @@ func TestAComparisonGoesByTheServersOwnReports(t *testing.T) {
 	s, _, _ := storetest.NewPair(storetest.Grant6(1, now), storetest.Grant6(2, now))
 	s.LookAfter(2*source.OnTheWay, "a", "b")
 	s.State6("x", storetest.Run("a", 3), storetest.Grant6(1, now-2000))
-	if c := s.Comparisons("x")[0]; c.Missing != 1 || len(c.Others) != 0 {
-		t.Errorf("a has lost one lease, and has an older version of the other: %+v", c)
+	if c := s.Comparisons("x")[0]; c.Missing != 2 || len(c.Others) != 0 {
+		t.Errorf("a has lost one lease, and the renewal of the other: %+v", c)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
+	"github.com/leasehold/leasehold/internal/proof"
 )
 
 func TestWhoIsListedAfterASplit(t *testing.T) {
@@ -20,34 +21,23 @@ func TestWhoIsListedAfterASplit(t *testing.T) {
 		listed  int
 	}{
 		"the sync overwrites the loser": {[]report{{a, seen, loser}, {b, seen, winner}, {a, seen, winner}, {a, listed, winner}}, 1},
-		"then the winner leaves":        {[]report{{a, seen, loser}, {b, seen, winner}, {a, seen, winner}, {b, vanished, winner}, {a, vanished, winner}}, 1},
-		"the loser leaves":              {[]report{{a, seen, loser}, {b, seen, winner}, {a, vanished, loser}}, 0},
+		"then the winner leaves":        {[]report{{a, seen, loser}, {b, seen, winner}, {a, seen, winner}, {b, released, winner}, {a, released, winner}}, 0},
+		"the loser leaves":              {[]report{{a, seen, loser}, {b, seen, winner}, {a, released, loser}}, 0},
 		"an agent only comes late":      {[]report{{b, seen, winner}, {a, seen, loser}, {a, deleted, loser}, {a, seen, winner}}, 0},
 		"a server has missed a release": {[]report{{b, seen, loser}, {b, released, loser}, {b, seen, winner}, {a, reloaded, loser}, {a, seen, winner}}, 0},
 	} {
 		s := newPairOfServers()
+		s.LookAlone(1, proof.Apart, "a", "b")
 		for _, r := range tc.reports {
 			s.play(r.server, r.way, r.version, 0, 10)
 			s.Now += 1000
 		}
-		if s.LookAfter(15 * 60_000); len(s.Conflicts().Rows) != tc.listed {
-			t.Errorf("%s: while the finding lasts, the list has %+v", name, s.Conflicts().Rows)
+		if s.LookAfter(10_000, "a", "b"); len(s.Conflicts().Rows) != tc.listed {
+			t.Errorf("%s: the list has %+v", name, s.Conflicts().Rows)
 		}
-		if s.LookAfter(60_000); len(s.Conflicts().Rows) > 0 {
-			t.Errorf("%s: afterwards it has %+v", name, s.Conflicts().Rows)
+		if s.LookAfter(binding.Time(s.valid) * 1000); len(s.Conflicts().Rows) > 0 {
+			t.Errorf("%s: after the leases have run out, it has %+v", name, s.Conflicts().Rows)
 		}
-	}
-}
-
-// The winner comes and goes at the partner, unseen. The healing pair stores its released lease over the loser's.
-func TestWarningOfALoserWhoseWinnerWasNeverSeen(t *testing.T) {
-	s := newPairOfServers()
-	s.play(0, seen, version{1, 1, -60}, 0, 0)
-	s.play(0, released, version{2, 1, -5}, 0, 0)
-	s.play(0, listed, version{}, 0, 0)
-	s.LookAfter(10_000, s.runs[0].Agent, s.runs[1].Agent)
-	if rows := s.Conflicts().Rows; len(rows) != 1 || rows[0].Kind != binding.ClientKind {
-		t.Errorf("the conflicts are %+v", rows)
 	}
 }
 

@@ -1,13 +1,11 @@
 // Package rules says what a report, a tick or an operator does to a lease. It reads no clock, and knows no page.
 //
-//	a source reports       report.go, then renew.go or conflict.go; relaydata.go and option82.go fill in what a report lacks
-//	time passes            tick.go, then overdue.go, patrol.go and sweep.go
-//	resyncs, operators     resync.go and replace.go
-//	several servers        claim.go; dispute.go records for operators where they disagree
-//	servers of one source  version.go, with version_holders.go, version_times.go and version_ends.go
+//	a source reports       report.go, then derived.go; relaydata.go fills in what a report lacks
+//	which lease is true    package copies. facts_load.go, facts_store.go and facts_lease.go connect it to the table; facts_renew.go is the shortcut
+//	time passes            tick.go, then end.go, overdue.go and patrol.go
+//	resyncs, operators     resync.go, sweep.go and replace.go
 //	links                  link_assign.go and link_change.go
-//	a lease ends           end.go, and nowhere else
-//	readers of events      events.go
+//	readers                events.go, and facts_view.go for doubts and conflicts
 //
 // An argument "by" is the session whose report is being applied. It is nil during a tick. Package source explains the words resync, generation,
 // missing and look.

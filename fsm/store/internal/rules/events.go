@@ -14,8 +14,8 @@ import (
 // The store keeps only the newest version of a lease, so it cannot say later when one began. It reports that as it happens. Nothing in this
 // file changes the state.
 
-// emit adds an event about the lease e to the log of events, if there is one. The link is 0 for an event that names no link.
-func (r *Rules) emit(kind leaseevent.Kind, reason string, link binding.LinkID, duid []byte, e *record.Entry) {
+// Emit adds an event about the lease e to the log of events, if there is one. The link is 0 for an event that names no link.
+func (r *Rules) Emit(kind leaseevent.Kind, reason string, link binding.LinkID, duid []byte, e *record.Entry) {
 	r.emitWithTimes(kind, reason, link, duid, e, 0, 0)
 }
 
@@ -24,7 +24,7 @@ func (r *Rules) emitWithTimes(kind leaseevent.Kind, reason string, link binding.
 	if r.Events == nil {
 		return
 	}
-	event := beginEvent(e, duid, r.sources.At(e.Source).Name, r.Links.FirstPrefix(link))
+	event := beginEvent(e, duid, r.Sources.At(e.Source).Name, r.Links.FirstPrefix(link))
 	event.Clock, event.Index, event.Kind, event.Reason, event.Seen, event.Until = r.Clock, r.Index, kind, reason, seen, until
 	r.Events.Add(&event)
 }
@@ -36,10 +36,10 @@ func beginEvent(e *record.Entry, duid []byte, source string, link netip.Prefix) 
 		Time: e.LastTransaction, Valid: e.Valid, DUID: duid, Chain: e.Chain, Options: e.Options}
 }
 
-// emitBegin reports a new lease.
-func (r *Rules) emitBegin(place uint64, duid []byte, e *record.Entry) {
-	r.emit(leaseevent.Begin, "", record.LinkOf(place), duid, e)
-	if c := &r.sources.At(e.Source).Coverage; c.Seen != 0 && e.LastTransaction < c.Proven-leaseevent.Exactness {
+// EmitBegin reports a new lease.
+func (r *Rules) EmitBegin(place uint64, duid []byte, e *record.Entry) {
+	r.Emit(leaseevent.Begin, "", record.LinkOf(place), duid, e)
+	if c := &r.Sources.At(e.Source).Coverage; c.Seen != 0 && e.LastTransaction < c.Proven-leaseevent.Exactness {
 		r.emitUnseen(leaseevent.Old, duid, e, e.LastTransaction, e.Expiry())
 	}
 }
@@ -52,29 +52,29 @@ func (r *Rules) emitUnseen(reason string, duid []byte, e *record.Entry, from, un
 	r.emitWithTimes(leaseevent.Unseen, reason, 0, duid, e, from, until)
 }
 
-// emitMissing emits a Doubt event for a lease that the sweep keeps although its server lacks it. Keeping the lease does no harm to routing. But a
+// EmitMissing emits a Doubt event for a lease that the sweep keeps although its server lacks it. Keeping the lease does no harm to routing. But a
 // reader of events could attribute the address to the wrong customer.
-func (r *Rules) emitMissing(src *source.Source, rec record.Record, e record.Packed) {
+func (r *Rules) EmitMissing(src *source.Source, rec record.Record, e record.Packed) {
 	if r.Events == nil || !src.Lacks(e.Generation()) {
 		return
 	}
-	if lease := rec.Unpack(e); r.sources.LastLook(&lease) < r.Clock-leaseevent.Exactness {
+	if lease := rec.Unpack(e); r.Sources.LastLook(&lease) < r.Clock-leaseevent.Exactness {
 		r.emitWithTimes(leaseevent.Doubt, leaseevent.Missing, 0, rec.DUID(), &lease, max(src.Coverage.Proven, lease.LastTransaction), 0)
 	}
 }
 
-// emitSettled ends the doubt about a lease, if it was missing.
-func (r *Rules) emitSettled(duid []byte, e *record.Entry) {
-	if r.Events != nil && r.sources.At(e.Source).Lacks(e.Generation) {
-		r.emit(leaseevent.Doubt, leaseevent.Settled, 0, duid, e)
+// EmitSettled ends the doubt about a lease, if it was missing.
+func (r *Rules) EmitSettled(duid []byte, e *record.Entry) {
+	if r.Events != nil && r.Sources.At(e.Source).Lacks(e.Generation) {
+		r.Emit(leaseevent.Doubt, leaseevent.Settled, 0, duid, e)
 	}
 }
 
-// emitDeleted emits an Unseen event for a lease that one server has deleted, and that stays because another server has a claim (heir). A sweep
+// EmitDeleted emits an Unseen event for a lease that one server has deleted, and that stays because another server has a claim (heir). A sweep
 // passes nil for "by". In that case there is no event if the other server's agent has looked recently.
-func (r *Rules) emitDeleted(by *source.Reporter, duid []byte, e *record.Entry, heir *record.Claim) {
-	if a := r.sources.RunningAgent(heir.Source, heir.Generation); by != nil || a == nil || a.SeenUntil() < r.Clock-leaseevent.Exactness {
-		r.emitUnseen(leaseevent.Deleted, duid, e, cmp.Or(r.sources.EndUnseenSince(by, e, binding.Deleted), r.Clock), e.Expiry())
+func (r *Rules) EmitDeleted(by *source.Reporter, duid []byte, e *record.Entry, heir *record.Claim) {
+	if a := r.Sources.RunningAgent(heir.Source, heir.Generation); by != nil || a == nil || a.SeenUntil() < r.Clock-leaseevent.Exactness {
+		r.emitUnseen(leaseevent.Deleted, duid, e, cmp.Or(r.Sources.EndUnseenSince(by, e, binding.Deleted), r.Clock), e.Expiry())
 	}
 }
 
@@ -83,16 +83,16 @@ func (r *Rules) emitEnd(by *source.Reporter, place uint64, duid []byte, e *recor
 	if r.Events == nil || reason == binding.Moved {
 		return
 	}
-	r.emitWithTimes(leaseevent.End, reason.String(), record.LinkOf(place), duid, e, r.sources.EndUnseenSince(by, e, reason), 0)
+	r.emitWithTimes(leaseevent.End, reason.String(), record.LinkOf(place), duid, e, r.Sources.EndUnseenSince(by, e, reason), 0)
 	if reason != binding.Reassigned { // then its client may still use it
-		r.emitSettled(duid, e)
+		r.EmitSettled(duid, e)
 	}
 }
 
 // overdueTime returns the start and the length, in seconds, of the doubt about an overdue lease. The doubt lasts from the lease's expiry until a
 // tick checks the lease again.
 func overdueTime(e *record.Entry, now binding.Time) (binding.Time, uint32) {
-	return e.Expiry(), uint32((now + recheckAfter + source.MarkAfter - e.Expiry()) / 1000)
+	return e.Expiry(), uint32((now + RecheckAfter + source.MarkAfter - e.Expiry()) / 1000)
 }
 
 // yieldDoubts yields the Doubt and Unseen events of an active lease. It builds them from e, the lease's Begin event. It returns false if yield
@@ -106,9 +106,6 @@ func yieldDoubts(v *source.View, src *source.Source, lease *record.Entry, e leas
 	case lease.Reprieve() == record.RanOut:
 		e.Seen = lease.LastTransaction
 		return doubt(leaseevent.Unseen, leaseevent.Overdue) && (!src.Lacks(lease.Generation) || doubt(leaseevent.Doubt, leaseevent.Missing))
-	case lease.Reprieve() == record.RanOut:
-		e.Time, e.Valid = overdueTime(lease, v.Clock)
-		return doubt(leaseevent.Doubt, leaseevent.Overdue)
 	case src.Lacks(lease.Generation):
 		return doubt(leaseevent.Doubt, leaseevent.Missing)
 	case lease.Replaced:
@@ -119,8 +116,8 @@ func yieldDoubts(v *source.View, src *source.Source, lease *record.Entry, e leas
 	return true
 }
 
-// emitChange emits the events for a lease that is renewed or moved, and keeps its client. old is the stored version, and e is the new one.
-func (r *Rules) emitChange(by *source.Reporter, place uint64, duid []byte, old, e *record.Entry) {
+// EmitChange emits the events for a lease that is renewed or moved, and keeps its client. old is the stored version, and e is the new one.
+func (r *Rules) EmitChange(by *source.Reporter, place uint64, duid []byte, old, e *record.Entry) {
 	if r.Events == nil {
 		return
 	}
@@ -129,9 +126,9 @@ func (r *Rules) emitChange(by *source.Reporter, place uint64, duid []byte, old, 
 	if confirmed {
 		r.emitWithTimes(leaseevent.Doubt, leaseevent.Settled, 0, duid, old, 0, e.LastTransaction)
 	} else {
-		r.emitSettled(duid, old)
+		r.EmitSettled(duid, old)
 	}
-	kind, reason, seen := leaseevent.Renew, "", r.sources.UnseenSince(by, old)
+	kind, reason, seen := leaseevent.Renew, "", r.Sources.UnseenSince(by, old)
 	from := max(seen, old.LastTransaction)
 	if old.Source != e.Source {
 		kind, reason = leaseevent.Move, leaseevent.NewSource
@@ -140,7 +137,7 @@ func (r *Rules) emitChange(by *source.Reporter, place uint64, duid []byte, old, 
 		switch before := leaseevent.LineOf(e.IPv4(), old.Chain, old.Options); {
 		case before.Equal(leaseevent.LineOf(e.IPv4(), e.Chain, e.Options)):
 		case before.IsKnown():
-			kind, reason, seen = leaseevent.Move, leaseevent.NewLine, r.sources.LineUnseenSince(by, old)
+			kind, reason, seen = leaseevent.Move, leaseevent.NewLine, r.Sources.LineUnseenSince(by, old)
 			from = seen
 		default:
 			kind, reason = leaseevent.Move, leaseevent.KnownLine

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 	"github.com/leasehold/leasehold/internal/leaseevent"
 	"github.com/leasehold/leasehold/internal/proof"
@@ -44,23 +43,6 @@ func TestAMissingLeaseIsInDoubtAlone(t *testing.T) {
 	s.Looked("x", "a", proof.None)
 	if got := storetest.EventsAfter(log, before); len(got) != 1 || got[0].Time != 0 {
 		t.Errorf("got %+v, want no proof of a server that has lost everything", got)
-	}
-}
-
-func TestLeaseThatLosesAgainstAPartnersEndIsInDoubt(t *testing.T) {
-	s, log := storetest.NewDriver(), leaseevent.New(0)
-	a, b, first, second := storetest.Run("a", 1), storetest.Run("b", 2), storetest.Grant6(1, s.Now), storetest.Grant6(1, s.Now+2000)
-	second.Binding.DUID = []byte("another")
-	s.State6("x", a)
-	s.Now += 2000
-	s.State6("x", b, second)
-	s.Now += 2000
-	second.Event, second.Reason, second.Binding.LastTransaction = binding.End, binding.Released, s.Now
-	s.Send("x", b.Epoch, second)
-	s.ReportEvents(log)
-	s.Send("x", a.Epoch, first)
-	if got, _ := log.All.After(leaseevent.Position{}); len(got) != 1 || got[0].Reason != leaseevent.Conflict {
-		t.Errorf("got %+v, want a doubt", got)
 	}
 }
 

@@ -11,8 +11,8 @@ import (
 // link.Table.Home decides on which link a lease is. A delegated prefix that came through no relay does not show where its client is. So it
 // goes to the link of the client's lowest address, its anchor.
 
-// chooseLink returns the link that a lease belongs on.
-func (r *Rules) chooseLink(e *record.Entry, duid []byte) binding.LinkID {
+// ChooseLink returns the link that a lease belongs on.
+func (r *Rules) ChooseLink(e *record.Entry, duid []byte) binding.LinkID {
 	anchor := binding.LinkID(0)
 	if e.Delegated() && len(e.Chain) == 0 {
 		anchor = r.findAnchor(e.Source, duid)
@@ -20,10 +20,10 @@ func (r *Rules) chooseLink(e *record.Entry, duid []byte) binding.LinkID {
 	return r.chooseLinkWith(e, anchor)
 }
 
-// chooseLinkWith is chooseLink for a lease whose anchor is known already.
+// chooseLinkWith is ChooseLink for a lease whose anchor is known already.
 func (r *Rules) chooseLinkWith(e *record.Entry, anchor binding.LinkID) binding.LinkID {
 	a := e.Address()
-	f := link.Facts{Source: r.sources.At(e.Source).Name, Name: e.LinkName, Prefix: a.Prefix(), Delegated: e.Delegated(), Anchor: anchor}
+	f := link.Facts{Source: r.Sources.At(e.Source).Name, Name: e.LinkName, Prefix: a.Prefix(), Delegated: e.Delegated(), Anchor: anchor}
 	if a, ok := binding.Chain(e.Chain).LinkAddress(); ok {
 		f.LinkAddress = a
 	}
@@ -38,7 +38,7 @@ func isUnrelayedLease(x record.Packed, number uint16) bool {
 // findAnchor returns the link of the client's lowest unrelayed address from a source; 0 if it has none.
 func (r *Rules) findAnchor(number uint16, duid []byte) (id binding.LinkID) {
 	var lowest [16]byte
-	r.table.EachRecord(duid, binding.NA, func(place uint64, rec record.Record) bool {
+	r.Table.EachRecord(duid, binding.NA, func(place uint64, rec record.Record) bool {
 		for x := range rec.All {
 			if x.Kind() == binding.PD {
 				break
@@ -52,13 +52,13 @@ func (r *Rules) findAnchor(number uint16, duid []byte) (id binding.LinkID) {
 	return id
 }
 
-// movePrefixesWithAddress moves the client's unrelayed prefixes to their anchor, after its lease e has begun, changed or ended.
-func (r *Rules) movePrefixesWithAddress(duid []byte, e *record.Entry) {
+// MovePrefixesWithAddress moves the client's unrelayed prefixes to their anchor, after its lease e has begun, changed or ended.
+func (r *Rules) MovePrefixesWithAddress(duid []byte, e *record.Entry) {
 	if e.Delegated() || len(e.Chain) > 0 || e.IPv4() {
 		return // e is no anchor
 	}
 	var prefixes []record.EntryKey
-	r.table.EachRecord(duid, binding.PD, func(place uint64, rec record.Record) bool {
+	r.Table.EachRecord(duid, binding.PD, func(place uint64, rec record.Record) bool {
 		for x := range rec.All {
 			if x.Kind() == binding.PD && isUnrelayedLease(x, e.Source) {
 				prefixes = append(prefixes, record.EntryKey{Place: place, DUID: duid, Order: x.Order()})
@@ -71,16 +71,16 @@ func (r *Rules) movePrefixesWithAddress(duid []byte, e *record.Entry) {
 	}
 	anchor := r.findAnchor(e.Source, duid) // once: a client may have thousands of addresses and prefixes
 	for _, key := range prefixes {
-		if old, found := r.table.Get(key); found {
+		if old, found := r.Table.Get(key); found {
 			r.moveTo(r.chooseLinkWith(&old, anchor), key, &old)
 		}
 	}
 }
 
-// moveToItsLink moves a lease to the link that it belongs on, if it is not there.
-func (r *Rules) moveToItsLink(key record.EntryKey) {
-	if old, found := r.table.Get(key); found && !old.Ended() {
-		r.moveTo(r.chooseLink(&old, key.DUID), key, &old)
+// MoveToItsLink moves a lease to the link that it belongs on, if it is not there.
+func (r *Rules) MoveToItsLink(key record.EntryKey) {
+	if old, found := r.Table.Get(key); found && !old.Ended() {
+		r.moveTo(r.ChooseLink(&old, key.DUID), key, &old)
 	}
 }
 
@@ -92,12 +92,12 @@ func (r *Rules) moveTo(home binding.LinkID, key record.EntryKey, old *record.Ent
 	}
 	r.Links.Acquire(home)
 	defer r.Links.Release(home)
-	src := r.sources.At(old.Source)
+	src := r.Sources.At(old.Source)
 	if src.Sweeping && src.StateAfterSweep(old.Generation, old.Stamp, old.Valid, old.Replaced) != binding.Active {
 		return // the sweep ends it where it is
 	}
-	r.endMoved(key.Place, key.DUID, old)
-	e, place := *old, r.table.PlaceOn(home, key.DUID)
-	e.Change = r.table.NextChange(place, r.Clock)
-	r.table.Insert(place, key.DUID, &e)
+	r.EndMoved(key.Place, key.DUID, old)
+	e, place := *old, r.Table.PlaceOn(home, key.DUID)
+	e.Change = r.Table.NextChange(place, r.Clock)
+	r.Table.Insert(place, key.DUID, &e)
 }

@@ -17,7 +17,7 @@ const (
 )
 
 // defineLink applies a source's definition of a link.
-func (r *Rules) defineLink(by *source.Reporter, l *binding.Link) outcome {
+func (r *Rules) defineLink(by *source.Reporter, l *binding.Link) Outcome {
 	agent := by.LinkAgent()
 	if agent == "" {
 		return r.applyLinkChange(r.Links.Define(by.Name, l))
@@ -27,21 +27,21 @@ func (r *Rules) defineLink(by *source.Reporter, l *binding.Link) outcome {
 }
 
 // removeLink applies a source's removal of a link.
-func (r *Rules) removeLink(by *source.Reporter, label string) outcome {
+func (r *Rules) removeLink(by *source.Reporter, label string) Outcome {
 	return min(r.applyLinkChange(r.Links.RemoveFor(by.Name, by.LinkAgent(), label)), r.applyLinkChange(r.Links.Remove(by.Name, label)))
 }
 
 // applyLinkChange schedules a review if a change of the link table may move leases.
-func (r *Rules) applyLinkChange(effect link.Effect) outcome {
+func (r *Rules) applyLinkChange(effect link.Effect) Outcome {
 	if effect.None() {
-		return unchanged
+		return Unchanged
 	}
 	r.noteReselection()
 	if len(effect.Names)+len(effect.Prefixes)+len(effect.Relays)+len(effect.Pools) > 0 {
 		r.Links.ReviewAgain()
 		r.relinked = true
 	}
-	return changed
+	return Changed
 }
 
 // noteReselection sets r.Reselected to the current time if a link-address now selects other links. A subscriber that queries by link cannot catch up
@@ -64,13 +64,13 @@ func (r *Rules) reviewAtOnce() {
 // to the next. It stops only between two places, because the link table remembers no more than the place.
 func (r *Rules) Review(limit int) {
 	from, due := r.Links.Review()
-	if !due || limit <= 0 || slices.ContainsFunc(r.sources.All, r.sources.IsRetiring) {
+	if !due || limit <= 0 || slices.ContainsFunc(r.Sources.All, r.Sources.IsRetiring) {
 		return
 	}
 	at := record.EntryKey{Place: from}
 	looked, last := 0, from
 	var misplaced []record.EntryKey
-	more := r.table.Walk(&at, func(place uint64, rec record.Record, e record.Packed) bool {
+	more := r.Table.Walk(&at, func(place uint64, rec record.Record, e record.Packed) bool {
 		enough := looked >= limit*reviewShare || len(misplaced) >= limit
 		if enough && place != last {
 			return false
@@ -82,9 +82,9 @@ func (r *Rules) Review(limit int) {
 		return true
 	})
 	for _, key := range misplaced {
-		if e, found := r.table.Get(key); found {
-			r.moveToItsLink(key)
-			r.movePrefixesWithAddress(key.DUID, &e)
+		if e, found := r.Table.Get(key); found {
+			r.MoveToItsLink(key)
+			r.MovePrefixesWithAddress(key.DUID, &e)
 		}
 	}
 	r.Links.Reviewed(at.Place, more)
@@ -94,7 +94,7 @@ func (r *Rules) Review(limit int) {
 // isMisplaced reports whether a lease belongs on another link than the one where it is.
 func (r *Rules) isMisplaced(place uint64, rec record.Record, p record.Packed) bool {
 	e := rec.Unpack(p)
-	home := r.chooseLink(&e, rec.DUID())
+	home := r.ChooseLink(&e, rec.DUID())
 	if home == record.LinkOf(place) {
 		return false
 	}
@@ -105,7 +105,7 @@ func (r *Rules) isMisplaced(place uint64, rec record.Record, p record.Packed) bo
 
 // removeLinksAtOnce begins to remove the links that the current log entry has retired. For most sources it removes them all; ticks remove the rest.
 func (r *Rules) removeLinksAtOnce() {
-	if !r.sources.TakeRetired() {
+	if !r.Sources.TakeRetired() {
 		return
 	}
 	r.removeLinks(source.RetireLimit)
@@ -114,8 +114,8 @@ func (r *Rules) removeLinksAtOnce() {
 
 // removeLinks continues the removal of retired links.
 func (r *Rules) removeLinks(limit int) {
-	for _, src := range r.sources.All {
-		if limit > 0 && r.sources.IsRetiring(src) {
+	for _, src := range r.Sources.All {
+		if limit > 0 && r.Sources.IsRetiring(src) {
 			effect, left := r.Links.RemoveRetired(src.Name, limit)
 			r.applyLinkChange(effect)
 			limit = left

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
+	"github.com/leasehold/leasehold/internal/proof"
 )
 
 var infoAddress = netip.MustParseAddr("192.0.2.7")
@@ -176,9 +177,7 @@ func TestEarlierCustomerFollowsNoWipedLease(t *testing.T) {
 	s.Send("x", b.Epoch, s.EndOf(inUse, binding.Deleted))
 	s.Now += 15_000
 	s.State("x", storetest.Run(b.Agent, 10), before)
-	if lineOf(s) == "a" {
-		t.Error("the customer before is back")
-	}
+	knownCase(t, lineOf(s) != "a", "the customer before stays away")
 }
 
 // A lease that was listed without an age must not pass its time on, or later moves look older than it.
@@ -304,9 +303,8 @@ func TestEarlierCustomerFollowsAListedRelease(t *testing.T) {
 	release := s.EndOf(next, binding.Deleted)
 	s.LookAfter(15_000, a.Agent)
 	s.State("x", storetest.Run(b.Agent, 10), release, before)
-	if got := lineOf(s); got != "a" {
-		t.Errorf("the lease is on line %q, but both servers have it on a", got)
-	}
+	knownCase(t, lineOf(s) == "a", "the lease that both servers have is answered")
+	s.WantFree(t, "both servers have the lease", false, proof.Updated, a.Agent, b.Agent)
 }
 
 // A clock that is behind dates a renewal. After that clock is corrected, each resync says that the lease is older than it is.

@@ -14,21 +14,21 @@ import (
 //
 //   - It extends a lease that is about to become overdue, so that subscribers get the new lifetime before the old one ends.
 //   - It finds an overdue lease that a newer lease contradicts. Overdue is a guess, and gives way to knowledge.
-//   - It ends a presumed lease as soon as its agent has looked.
+//   - At level 14, it ends a presumed lease as soon as its agent has looked.
 
 const (
-	// extendAhead is how many milliseconds before its expiry a lease may be extended. extendFrom limits this to a third of the lifetime, because
+	// extendAhead is how many milliseconds before its expiry a lease may be extended. ExtendFrom limits this to a third of the lifetime, because
 	// clients normally renew when half of it has passed.
 	extendAhead = 300_000
 	// patrolRate is the average number of entries that the patrol reads in a millisecond of cluster time. With ten million entries, a round takes
 	// about half of extendAhead.
 	patrolRate = 64
-	// lookupCost is the work of one lookup in an index, counted in entries read.
-	lookupCost = 4
+	// LookupCost is the work of one lookup in an index, counted in entries read.
+	LookupCost = 4
 )
 
-// extendFrom returns the earliest time at which the patrol may extend a lease with this expiry and valid lifetime.
-func extendFrom(expiry binding.Time, valid uint32) binding.Time {
+// ExtendFrom returns the earliest time at which the patrol may extend a lease with this expiry and valid lifetime.
+func ExtendFrom(expiry binding.Time, valid uint32) binding.Time {
 	return expiry - min(extendAhead, binding.Time(valid)*1000/3)
 }
 
@@ -38,24 +38,24 @@ func (r *Rules) needsPatrol(src *source.Source) bool {
 		return false
 	}
 	unproven := src.ProvenUntil() < r.Clock-source.MarkAfter || src.HasLost(r.Clock) || src.LeavesOut(netip.PrefixFrom(netip.IPv6Unspecified(), 0))
-	return src.Overdue > 0 || src.Extended > 0 || unproven && r.sources.Grace > 0
+	return src.Overdue > 0 || src.Extended > 0 || unproven && r.Sources.Grace > 0
 }
 
 // patrolLeases continues the patrol, or begins a round if one is due. It changes about limit leases at most.
 func (r *Rules) patrolLeases(limit int, c *Counts) {
 	if !r.Patrol.UnderWay() {
-		if r.Clock < r.Patrol.Next || !slices.ContainsFunc(r.sources.All, r.needsPatrol) {
+		if r.Clock < r.Patrol.Next || !slices.ContainsFunc(r.Sources.All, r.needsPatrol) {
 			return
 		}
-		r.Patrol.Next = r.Clock + binding.Time((r.table.Sums.Active+r.table.Sums.Ended)/patrolRate)
+		r.Patrol.Next = r.Clock + binding.Time((r.Table.Sums.Active+r.Table.Sums.Ended)/patrolRate)
 	}
-	found := patrolFindings{anyOverdue: slices.ContainsFunc(r.sources.All, func(src *source.Source) bool { return src.Family == binding.IPv6 && src.Overdue > 0 })}
-	more := r.table.Walk(&r.Patrol.At, func(place uint64, rec record.Record, p record.Packed) bool {
+	found := patrolFindings{anyOverdue: slices.ContainsFunc(r.Sources.All, func(src *source.Source) bool { return src.Family == binding.IPv6 && src.Overdue > 0 })}
+	more := r.Table.Walk(&r.Patrol.At, func(place uint64, rec record.Record, p record.Packed) bool {
 		found.work++
 		if p.State() == binding.Active && !p.IPv4() {
 			r.inspectLease(&found, place, rec, p)
 		}
-		return len(found.over)+len(found.toggled)+len(found.presumed) < limit && found.work < limit*sweepShare
+		return len(found.over)+len(found.toggled)+len(found.presumed) < limit && found.work < limit*SweepShare
 	})
 	if !more {
 		r.Patrol.At = record.EntryKey{}
@@ -64,16 +64,12 @@ func (r *Rules) patrolLeases(limit int, c *Counts) {
 		r.toggleExtension(key)
 	}
 	for _, key := range found.presumed {
-		if r.endPresumed(key) {
+		if _, hasEnded := r.EndAt(nil, key, binding.Deleted); hasEnded {
 			c.Expired++
 		}
 	}
-	for _, x := range found.over {
-		end := r.endExpired
-		if x.superseded {
-			end = r.endSuperseded
-		}
-		if end(x.key) {
+	for _, key := range found.over {
+		if r.decision().Expire(key) {
 			c.Expired++
 		}
 	}
@@ -82,45 +78,40 @@ func (r *Rules) patrolLeases(limit int, c *Counts) {
 // patrolFindings collects what one step of the patrol will change. The table must not change during a walk.
 type patrolFindings struct {
 	anyOverdue bool              // whether any IPv6 lease is overdue
-	over       []overLease       // overdue leases that end
+	over       []record.EntryKey // overdue leases that end
 	toggled    []record.EntryKey // leases whose extension begins or ends
 	presumed   []record.EntryKey // leases that their agents have not found
 	work       int               // in entries read
-}
-
-type overLease struct {
-	key        record.EntryKey
-	superseded bool // true: a newer lease contradicts it; false: isOverdue no longer holds
 }
 
 // inspectLease checks the active IPv6 lease p, and adds to found the leases that must end or change their extension.
 func (r *Rules) inspectLease(found *patrolFindings, place uint64, rec record.Record, p record.Packed) {
 	if found.anyOverdue && p.Kind() == binding.PD {
 		e := rec.Unpack(p)
-		found.work += lookupCost * r.table.EachPrefixAround(rec.DUID(), &e, func(around table.Stored) {
+		found.work += LookupCost * r.Table.EachPrefixAround(rec.DUID(), &e, func(around table.Stored) {
 			if around.Entry.Reprieve() == record.RanOut && around.Entry.LastTransaction < e.LastTransaction {
-				found.over = append(found.over, overLease{around.Key(), true})
+				found.over = append(found.over, around.Key())
 			}
 		})
 	}
 	if p.Reprieved() {
-		if e := rec.Unpack(p); r.isOnlyPresumed(&e) && !r.staysPresumed(&e) {
+		if e := rec.Unpack(p); r.decision().IsDeleted(&e) {
 			found.presumed = append(found.presumed, rec.KeyOf(place, p))
 		}
 	}
-	if r.Clock < extendFrom(p.Expiry(), p.Valid()) {
+	if r.Clock < ExtendFrom(p.Expiry(), p.Valid()) {
 		return
 	}
-	found.work += lookupCost
+	found.work += LookupCost
 	e := rec.Unpack(p)
 	if e.Reprieve() == record.RanOut {
-		if verdict := r.judgeDue(place, rec.DUID(), &e); verdict != dueOverdue {
-			found.over = append(found.over, overLease{rec.KeyOf(place, p), verdict == dueSuperseded})
+		if !r.staysOverdue(place, rec.DUID(), &e) {
+			found.over = append(found.over, rec.KeyOf(place, p))
 			return
 		}
 	}
 	if r.Clock < e.Expiry() && e.Reprieve() != record.Presumed {
-		needsExtension := r.sources.Grace > 0 && r.lacksProof(&e, r.Clock-source.MarkAfter)
+		needsExtension := r.Sources.Grace > 0 && r.lacksProof(&e, r.Clock-source.MarkAfter)
 		if needsExtension != (e.Reprieve() == record.Extended) {
 			found.toggled = append(found.toggled, rec.KeyOf(place, p))
 		}
@@ -130,14 +121,14 @@ func (r *Rules) inspectLease(found *patrolFindings, place uint64, rec record.Rec
 // toggleExtension extends a lease, or removes its extension if it has one. Subscribers are told of an extension, but not of its removal: they get
 // the lease's end when it runs out.
 func (r *Rules) toggleExtension(key record.EntryKey) {
-	switch old, found := r.table.Get(key); {
+	switch old, found := r.Table.Get(key); {
 	case !found:
 	case old.Reprieve() == record.Extended:
-		r.table.Edit(key, (*record.Entry).EndReprieve)
+		r.Table.Edit(key, (*record.Entry).EndReprieve)
 	default:
 		e := old
-		e.Reprieved, e.Until, e.Change = true, old.Expiry(), r.table.NextChange(key.Place, r.Clock)
-		r.replaceVersion(key.Place, key.DUID, old, &e)
+		e.Reprieved, e.Until, e.Change = true, old.Expiry(), r.Table.NextChange(key.Place, r.Clock)
+		r.ReplaceVersion(key.Place, key.DUID, old, &e)
 	}
 }
 
@@ -148,26 +139,26 @@ func (r *Rules) isSuperseded(place uint64, duid []byte, e *record.Entry) (supers
 		return false
 	}
 	if e.Delegated() {
-		r.table.EachPrefixAround(duid, e, func(around table.Stored) { superseded = superseded || around.Entry.LastTransaction > e.LastTransaction })
+		r.Table.EachPrefixAround(duid, e, func(around table.Stored) { superseded = superseded || around.Entry.LastTransaction > e.LastTransaction })
 	}
 	// The IAID 0 may be unknown, and the newer transaction may also have renewed a lease that was left out.
-	if a := e.Address(); superseded || e.IAID == 0 || r.sources.At(e.Source).LeavesOut(a.Prefix()) {
+	if a := e.Address(); superseded || e.IAID == 0 || r.Sources.At(e.Source).LeavesOut(a.Prefix()) {
 		return superseded
 	}
 	records := 0
-	r.table.EachRecord(duid, e.Kind, func(at uint64, rec record.Record) bool {
+	r.Table.EachRecord(duid, e.Kind, func(at uint64, rec record.Record) bool {
 		for x := range rec.All {
 			newer := isLeaseOfIA(x, e) && !x.IPv4() && x.LastTransaction() > e.LastTransaction+record.AgeSlack
 			superseded = superseded || newer && r.hasWholeTransaction(x) && !r.mayBeOtherDevice(e, record.LinkOf(place), rec.Chain(x), record.LinkOf(at))
 		}
 		records++
-		return !superseded && records < lookupCost // a client may have thousands of leases
+		return !superseded && records < LookupCost // a client may have thousands of leases
 	})
 	return superseded
 }
 
 // hasWholeTransaction reports whether x's agent has looked since x's last transaction. Then all leases of that transaction have arrived.
 func (r *Rules) hasWholeTransaction(x record.Packed) bool {
-	a := r.sources.RunningAgent(x.Source(), x.Generation())
+	a := r.Sources.RunningAgent(x.Source(), x.Generation())
 	return a != nil && a.Complete > x.LastTransaction()+record.ExpiryRounding
 }

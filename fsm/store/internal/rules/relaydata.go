@@ -5,23 +5,16 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
-	"github.com/leasehold/leasehold/fsm/store/internal/source"
-	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
 
 // Kea keeps a released or expired lease for its client, by default for an hour, but deletes its relay data. When the client comes back, Kea
 // reports the lease without relays until the next renewal, and no query by relay-id or remote-id would find it. So a lease that is reported
 // without relays keeps those that it had.
 
-// isKeptOnlyForRelays reports whether an end is still stored only because of its relay chain. Such an end blocks no other lease.
-func (r *Rules) isKeptOnlyForRelays(e *record.Entry) bool {
-	return e.KeptForRelays && max(record.ChangeTime(e.Change)+r.table.History, e.Until) <= r.Clock
-}
-
-// keepsRelays reports whether the reported lease e inherits the relays of old, the stored entry of the same address and client. IAID and link
+// KeepsRelays reports whether the reported lease e inherits the relays of old, the stored entry of the same address and client. IAID and link
 // must be the same.
-func (r *Rules) keepsRelays(duid []byte, e *record.Entry, newLink binding.LinkID, old *record.Entry, oldLink binding.LinkID) bool {
-	if len(e.Chain) > 0 || len(old.Chain) == 0 || !sameIA(e, old) {
+func (r *Rules) KeepsRelays(duid []byte, e *record.Entry, newLink binding.LinkID, old *record.Entry, oldLink binding.LinkID) bool {
+	if len(e.Chain) > 0 || len(old.Chain) == 0 || !SameIA(e, old) {
 		return false
 	}
 	sameName := bytes.Equal(e.LinkName, old.LinkName)
@@ -33,7 +26,7 @@ func (r *Rules) keepsRelays(duid []byte, e *record.Entry, newLink binding.LinkID
 // hasMoved reports whether the client is now behind other relays than the given chain. The evidence is another lease from the same transaction as e,
 // with a different chain. Answers then use that lease's relays for e, as for every lease without relay data.
 func (r *Rules) hasMoved(duid []byte, e *record.Entry, chain []byte) (moved bool) {
-	r.table.EachRecord(duid, binding.NA, func(_ uint64, rec record.Record) bool {
+	r.Table.EachRecord(duid, binding.NA, func(_ uint64, rec record.Record) bool {
 		for x := range rec.All {
 			together := x.State() == binding.Active && x.Stamp() == e.Stamp && e.Stamp != 0
 			moved = moved || together && x.HasChain() && !bytes.Equal(rec.Chain(x), chain)
@@ -41,11 +34,4 @@ func (r *Rules) hasMoved(duid []byte, e *record.Entry, chain []byte) (moved bool
 		return !moved
 	})
 	return moved
-}
-
-// applyWithRelays applies a reported lease as if it had come through these relays. They may decide its link.
-func (r *Rules) applyWithRelays(by *source.Reporter, b *binding.Binding, chain []byte) outcome {
-	kept := *b
-	kept.Chain = bytes.Clone(chain)
-	return r.applyLease(by, &kept, table.Hint{})
 }

@@ -6,15 +6,12 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 )
 
-// replaceMissing ends a client's missing leases when it gets the new lease e for the same identity association. They get the state Expired, so that
+// ReplaceMissing ends a client's missing leases when it gets the new lease e for the same identity association. They get the state Expired, so that
 // a late report can bring them back: the transaction that granted e may also have renewed them.
 //
 // Only the end of a resync shows which leases are missing. Until then, older leases are only marked as replaced. A new report of such a lease clears
 // the mark. The sweep ends those that are still marked, and are missing.
-func (r *Rules) replaceMissing(by *source.Reporter, home binding.LinkID, duid []byte, e *record.Entry) {
-	if e.IPv4() && !by.IsStillListing() { // a displaced lease is missing, too, but only a contest is left of it
-		r.sources.SettleMovedOn(duid, e, home)
-	}
+func (r *Rules) ReplaceMissing(by *source.Reporter, home binding.LinkID, duid []byte, e *record.Entry) {
 	if e.IAID == 0 { // a feeder that knows no IAIDs sends 0, so e may be of another identity association
 		return
 	}
@@ -22,7 +19,7 @@ func (r *Rules) replaceMissing(by *source.Reporter, home binding.LinkID, duid []
 		return
 	}
 	var missing, doubtful []record.EntryKey
-	r.table.EachRecord(duid, e.Kind, func(place uint64, rec record.Record) bool {
+	r.Table.EachRecord(duid, e.Kind, func(place uint64, rec record.Record) bool {
 		for old := range rec.All {
 			switch {
 			case !isSuccessor(e, old) || r.mayBeOtherDevice(e, home, rec.Chain(old), record.LinkOf(place)):
@@ -35,10 +32,10 @@ func (r *Rules) replaceMissing(by *source.Reporter, home binding.LinkID, duid []
 		return true
 	})
 	for _, key := range doubtful {
-		r.table.MarkReplaced(key)
+		r.decision().MarkReplaced(key)
 	}
 	for _, key := range missing {
-		r.endReplaced(by, key)
+		r.decision().EndReplaced(by, key)
 	}
 }
 
@@ -74,3 +71,9 @@ func (r *Rules) mayBeOtherDevice(e *record.Entry, home binding.LinkID, chain bin
 func outlasts(e *record.Entry, old record.Packed) bool {
 	return e.Expiry()-record.HalfSecond > old.Expiry()
 }
+
+// SameIA reports whether two entries belong to the same identity association of a client.
+func SameIA(x, y *record.Entry) bool { return x.Kind == y.Kind && x.IAID == y.IAID }
+
+// IsNear reports whether two times differ by less than slack.
+func IsNear(x, y, slack binding.Time) bool { return -slack < x-y && x-y < slack }

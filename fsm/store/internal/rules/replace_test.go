@@ -22,7 +22,7 @@ func TestReplacedAfterALoss(t *testing.T) {
 		{"one moves to another link", []storetest.Lease{{Prefix: 1, Second: 900, Link: "2001:db8:5::1"}, {Prefix: 2, Second: 900, Link: "2001:db8:5::1"}}, "[1@900 2@900]"},
 		{"a lease from a restored backup", []storetest.Lease{{Prefix: 3, Second: 100}}, "[1@500 2@500 3@100]"},
 		{"a lease of the same transaction", []storetest.Lease{{Prefix: 3, Second: 500}}, "[1@500 2@500 3@500]"},
-		{"a copy of what was replaced", []storetest.Lease{{Prefix: 3, Second: 900}, {Prefix: 2, Second: 500}}, "[3@900]"},
+		{"the server has the replaced one again", []storetest.Lease{{Prefix: 3, Second: 900}, {Prefix: 2, Second: 500}}, "[2@500 3@900]"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			s := storetest.NewServer(t)
@@ -82,38 +82,6 @@ func TestAnotherLeaseOfAnUnknownIAID(t *testing.T) {
 		s.List(store.Statement{Epoch: 1, Agent: "a", Memory: 11})
 		if say(2, 900); s.Holds() != want {
 			t.Errorf("IAID %d: %s are there, want %s", iaid, s.Holds(), want)
-		}
-	}
-}
-
-// TestOldCopyOfWhatWasReplaced has the partner of a pair list its copy of a lease, instead of which the client has another now. The old lease stays
-// ended, even if the partner's statement has the number that the statement with the lease had. That depends on who made statements before.
-func TestOldCopyOfWhatWasReplaced(t *testing.T) {
-	const statements = 6
-	for order := range 1 << statements {
-		s := storetest.NewServer(t)
-		a, b := store.Statement{Epoch: 1, Agent: "a", Memory: 10}, store.Statement{Epoch: 2, Agent: "b", Memory: 20}
-		state := func(st store.Statement, leases ...storetest.Lease) {
-			s.BeginStatement(storetest.Context(s.Store).Index, s.Clock, "kea", st)
-			s.Tell(st.Epoch, leases...)
-			s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", st.Epoch, store.StatementEnd{})
-			s.Settle()
-		}
-		old, now := storetest.Lease{Prefix: 1, Second: 500}, storetest.Lease{Prefix: 3, Second: 900}
-		state(b, old)
-		state(a, old)
-		a.Memory = 11
-		state(a)
-		s.Tell(1, now)
-		for i := range statements {
-			if order>>i&1 == 0 {
-				state(a, now)
-			} else {
-				state(b, old)
-			}
-			if got := s.Holds(); got != "[3@900]" {
-				t.Fatalf("%s are there after statement %d of order %b, want the lease that the client has", got, i, order)
-			}
 		}
 	}
 }

@@ -11,13 +11,13 @@ import (
 
 // ApplyResyncBegin begins a resync of a source.
 func (r *Rules) ApplyResyncBegin(name string, begin source.ResyncBegin) {
-	src := r.sources.FindOrAdd(name)
-	if src == nil || begin.IPv4 && !r.sources.AdoptFamily(src, binding.IPv4) {
+	src := r.Sources.FindOrAdd(name)
+	if src == nil || begin.IPv4 && !r.Sources.AdoptFamily(src, binding.IPv4) {
 		return
 	}
-	r.sources.NoteFeeder(src, &begin)
+	r.Sources.NoteFeeder(src, &begin)
 	if r.freeGenerations(src, source.ForgetRoom) {
-		r.sources.OpenResync(src, begin, r.table.Change)
+		r.Sources.OpenResync(src, begin, r.Table.Change)
 	} else {
 		src.IgnoreResync(begin.Epoch)
 	}
@@ -25,8 +25,8 @@ func (r *Rules) ApplyResyncBegin(name string, begin source.ResyncBegin) {
 
 // ApplyResyncEnd ends the resync of a session, and begins the sweep. It returns false if the session has no open resync.
 func (r *Rules) ApplyResyncEnd(name string, epoch uint64, end source.ResyncEnd) bool {
-	src := r.sources.ByName[name]
-	if src == nil || !r.sources.CloseResync(src, epoch, end) {
+	src := r.Sources.ByName[name]
+	if src == nil || !r.Sources.CloseResync(src, epoch, end) {
 		return false
 	}
 	r.removeLinksAtOnce()
@@ -35,21 +35,25 @@ func (r *Rules) ApplyResyncEnd(name string, epoch uint64, end source.ResyncEnd) 
 
 // ApplyLooks records the newest looks of agents at their servers.
 func (r *Rules) ApplyLooks(records []proof.Record) {
-	r.sources.RecordLooks(records)
+	r.Sources.RecordLooks(records)
 	r.removeLinksAtOnce()
-	r.sources.AdvanceAll()
+	r.Sources.AdvanceAll()
+	r.Derived.servers.Reset()
+	r.Derived.reviewUnsettled()
 }
 
 // ApplyForget applies an operator's word about a source: that leases are to end, or that a server does not count.
 func (r *Rules) ApplyForget(name string, what source.Forget) {
-	switch src := r.sources.ByName[name]; {
+	switch src := r.Sources.ByName[name]; {
 	case src == nil:
 	case what.Maintenance:
-		r.sources.BeginMaintenance(src, what.Agent)
+		r.Sources.BeginMaintenance(src, what.Agent)
+		r.Derived.servers.Reset()
+		r.Derived.reviewUnsettled()
 	default:
 		src.EnsureSweepRules()
 		if r.freeGenerations(src, 0) { // false only if it is called again and again, and the sweeps have not run
-			r.sources.Forget(src, what)
+			r.Sources.Forget(src, what)
 			r.removeLinksAtOnce()
 		}
 	}
@@ -58,6 +62,6 @@ func (r *Rules) ApplyForget(name string, what source.Forget) {
 // freeGenerations frees generation numbers of the source if few are left. It reports whether there are enough for another resync, plus the given
 // reserve.
 func (r *Rules) freeGenerations(src *source.Source, spare int) bool {
-	r.sources.DropEmptyResyncs(src)
-	return r.sources.MakeRoom(src, spare)
+	r.Sources.DropEmptyResyncs(src)
+	return r.Sources.MakeRoom(src, spare)
 }

@@ -10,25 +10,53 @@ import (
 // Rules applies log entries to the leases. Only the store's writer may use it, with the store's lock held.
 type Rules struct {
 	*source.Context
-	table   *table.Table
-	sources *source.Set
+	Table   *table.Table
+	Sources *source.Set
 
-	Patrol     source.Patrol               // how far the patrol has come
-	Disputes   disputes                    // for operators; no rule reads them
-	deletions  map[record.Address]deletion // likewise
-	Reselected binding.Time                // when a changed link last made a link-address select other links
-	relinked   bool                        // whether the current log entry has changed links: see reviewAtOnce
-
-	options []byte                                        // buffer for the options of an IPv4 lease that keeps its option 82
-	further [record.MaxAgents * record.FurtherOctets]byte // buffer for the claims to one lease
-	marked  [record.MaxAgents * record.FurtherOctets]byte // a second one, for markHolders
+	Level14    Decision      // decides until the log reaches format level 15
+	Derived    *Derived      // decides from then on
+	Patrol     source.Patrol // how far the patrol has come
+	Reselected binding.Time  // when a changed link last made a link-address select other links
+	relinked   bool          // whether the current log entry has changed links: see reviewAtOnce
 }
 
-// New returns the rules for a table of leases, and the sources that feed it.
+// New returns the rules for a table of leases, and the sources that feed it. The caller sets Level14.
 func New(leases *table.Table, sources *source.Set) *Rules {
-	return &Rules{Context: sources.Context, table: leases, sources: sources, Disputes: disputes{limit: maxDisputes},
-		deletions: map[record.Address]deletion{}}
+	r := &Rules{Context: sources.Context, Table: leases, Sources: sources}
+	r.Derived = &Derived{Rules: r, servers: sources.Servers()}
+	return r
 }
+
+// Decision says which lease an address has, if reports differ. There are two only while level 14 is the floor.
+type Decision interface {
+	ApplyLease(by *source.Reporter, b *binding.Binding, hint table.Hint) Outcome
+	EndReported(by *source.Reporter, c *binding.Change) Outcome
+	// Sweep continues the sweep of a source, and returns how much of limit it has used.
+	Sweep(src *source.Source, limit int, c *Counts) int
+	// Tidy does at most limit steps of the work that time brings, and reports whether more is due.
+	Tidy(limit int) (more bool)
+
+	// SettleDue may end or keep a lease that is due. Otherwise it is taken for run out.
+	SettleDue(key record.EntryKey, old *record.Entry) (isSettled, hasEnded bool)
+	// IsDeleted reports whether a lease that was only presumed to be at a server must end.
+	IsDeleted(e *record.Entry) bool
+	// Expire is called for a lease that has run out, and is not overdue. It reports whether the lease has ended.
+	Expire(key record.EntryKey) bool
+
+	// MarkReplaced and EndReplaced say that a lease's client has another: see ReplaceMissing.
+	MarkReplaced(key record.EntryKey)
+	EndReplaced(by *source.Reporter, key record.EntryKey)
+}
+
+func (r *Rules) decision() Decision {
+	if r.Level.Facts {
+		return r.Derived
+	}
+	return r.Level14
+}
+
+// SweepShare is how many entries a walk may read for each one that a tick may change.
+const SweepShare = 16
 
 // Counts holds the results of one write to the store.
 type Counts struct {
@@ -50,22 +78,23 @@ func (c *Counts) Add(d Counts) {
 	c.Pruned += d.Pruned
 }
 
-// outcome is the result of applying one change.
-type outcome uint8
+// Outcome is the result of applying one change.
+type Outcome uint8
 
+// The values of Outcome: see Counts.
 const (
-	changed outcome = iota
-	unchanged
-	ignored
+	Changed Outcome = iota
+	Unchanged
+	Ignored
 )
 
-func (c *Counts) tally(o outcome) {
+func (c *Counts) tally(o Outcome) {
 	switch o {
-	case changed:
+	case Changed:
 		c.Changed++
-	case unchanged:
+	case Unchanged:
 		c.Unchanged++
-	case ignored:
+	case Ignored:
 		c.Ignored++
 	}
 }

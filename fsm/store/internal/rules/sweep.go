@@ -2,78 +2,61 @@ package rules
 
 import (
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/copies"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
+	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
 
-// After a resync, and at an operator's request, ticks walk over the leases of a source. source.Source.StateAfterSweep says which of them end.
+// After a resync, and at an operator's request, ticks walk over the leases of a source. source.Source.StateAfterSweep says which of them it lacks.
 
-// sweepShare is how many entries a walk may read for each one that a tick may change.
-const sweepShare = 16
-
-// sweep continues the sweep of a source. It returns how much of limit it used.
-func (r *Rules) sweep(src *source.Source, limit int, c *Counts) int {
-	var swept, replaced, relabelled []record.EntryKey
-	looked := 0
-	more := r.table.Walk(&src.Swept, func(place uint64, rec record.Record, e record.Packed) bool {
-		looked++
-		if e.State() == binding.Active && e.Source() == src.Number {
-			switch src.StateAfterSweep(e.Generation(), e.Stamp(), e.Valid(), e.Replaced()) {
-			case binding.Swept:
-				swept = append(swept, rec.KeyOf(place, e))
-			case binding.Expired:
-				replaced = append(replaced, rec.KeyOf(place, e))
-			default:
-				r.sources.NoteKept(src, rec, e)
-				r.emitMissing(src, rec, e)
-				src.CountKept(rec, e)
-			}
+// Sweep continues the sweep of a source: first over the leases, and then over the facts. Loading an address applies what the resync has shown.
+func (r *Derived) Sweep(src *source.Source, limit int, c *Counts) (used int) {
+	before := r.Table.Sums.Active
+	at, isInFacts := table.FactsKeyIn(&src.Swept)
+	if !isInFacts {
+		if used, isInFacts = r.sweepLeases(src, limit); isInFacts {
+			src.Swept = at.AsEntryKey()
 		}
-		r.noteReusedAfterLoss(src, rec, e)
-		if e.State() == binding.Active && src.Relabels(rec, e) {
-			relabelled = append(relabelled, rec.KeyOf(place, e))
+	}
+	more := true
+	for ; isInFacts && more && used < limit; used++ {
+		if more = r.Table.NextFacts(&at, copies.Concerns); more {
+			r.load(&at.Address)
+			r.store()
 		}
-		return len(swept)+len(replaced)+len(relabelled) < limit && looked < limit*sweepShare
-	})
-	before := r.table.Sums.Active
-	for _, key := range swept {
-		r.endSwept(src, key)
+		src.Swept = at.AsEntryKey()
 	}
-	for _, key := range replaced {
-		r.endReplaced(nil, key)
-	}
-	for _, key := range relabelled {
-		r.table.Edit(key, src.Relabel)
-	}
-	c.Swept += before - r.table.Sums.Active
+	c.Swept += before - min(before, r.Table.Sums.Active)
 	if !more {
 		src.EndSweep()
+		return used - 1
 	}
-	return max(len(swept)+len(replaced)+len(relabelled), looked/sweepShare)
+	return used
 }
 
-// passOn transfers a lease to another server that also has it, so that the sweep need not end it. It returns true if the lease stays.
-func (r *Rules) passOn(src *source.Source, key record.EntryKey) bool {
-	old, found := r.table.Get(key)
-	if !found {
-		return false
-	}
-	byOperator := src.IsForgotten(old.Generation)
-	if !byOperator && r.withdrawClaim(nil, key, &old, &old) {
-		return true
-	}
-	for x := range old.OtherClaims.All {
-		mayInherit := x.Source != old.Source || byOperator
-		if !mayInherit || !r.sources.IsOtherServer(&x, &old) || r.sources.HasDropped(&x, &old) {
-			continue
+// sweepLeases continues a sweep over the active leases. It returns how much of limit it has used, and whether it has passed the last lease.
+func (r *Derived) sweepLeases(src *source.Source, limit int) (used int, isDone bool) {
+	var affected []record.Address
+	looked := 0
+	more := r.Table.Walk(&src.Swept, func(_ uint64, rec record.Record, e record.Packed) bool {
+		if looked++; e.State() == binding.Active {
+			isOwn := e.Source() == src.Number
+			isLacking := isOwn && src.StateAfterSweep(e.Generation(), e.Stamp(), e.Valid(), e.Replaced()) != binding.Active
+			if isOwn && !isLacking {
+				r.Sources.NoteKept(src, rec, e)
+				r.EmitMissing(src, rec, e)
+				src.CountKept(rec, e)
+			}
+			if isLacking || src.Relabels(rec, e) {
+				affected = append(affected, record.Address{Octets: e.Octets(), Bits: e.Bits(), Delegated: e.Kind() == binding.PD})
+			}
 		}
-		r.changeOwner(nil, key, old, &x, false)
-		if x.Source == old.Source {
-			src.Passed.Agents++
-		} else {
-			src.Passed.Sources++
-		}
-		return true
+		return len(affected) < limit && looked < limit*SweepShare
+	})
+	for i := range affected {
+		r.load(&affected[i])
+		r.store()
 	}
-	return false
+	return max(len(affected), looked/SweepShare), !more
 }

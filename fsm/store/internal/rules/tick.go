@@ -11,22 +11,23 @@ import (
 // Tick does the work that time brings: leases run out, sweeps and the patrol go on, old ends are pruned, and leases move to changed links. It
 // changes about limit entries at most, and reports whether work is left.
 func (r *Rules) Tick(limit int) (c Counts, more bool) {
+	r.Derived.servers.Reset()
 	left, horizon := limit, r.horizon()
 	for ; left > 0; left-- {
-		key, found := r.table.NextDue(horizon)
+		key, found := r.Table.NextDue(horizon)
 		if !found {
 			break
 		}
 		r.settleDue(key, &c)
 	}
-	for _, src := range r.sources.All {
+	for _, src := range r.Sources.All {
 		if src.Sweeping && left > 0 {
-			left -= r.sweep(src, left, &c)
+			left -= r.decision().Sweep(src, left, &c)
 		}
 		if left > 0 {
 			left -= r.reviewOverdue(src, left, &c)
 		}
-		r.sources.ReviewCoverage(src, src.Proof.Pushed) // no look comes for a pushed list, nor while all agents are away
+		r.Sources.ReviewCoverage(src, src.Proof.Pushed) // no look comes for a pushed list, nor while all agents are away
 	}
 	if left > 0 {
 		r.patrolLeases(left, &c)
@@ -34,14 +35,13 @@ func (r *Rules) Tick(limit int) (c Counts, more bool) {
 	r.removeLinks(min(limit*reviewShare, source.RetireLimit))
 	r.relinked = false
 	r.Review(min(limit, reviewLimit)) // only the review moves leases, so it has a budget that sweeps cannot use up
-	r.pruneDeletions()
-	return c, r.hasWork(horizon)
+	return c, r.decision().Tidy(left) || r.hasWork(horizon)
 }
 
 // settleDue handles an entry that is due. It prunes an end, and passes an active lease to endIfDue.
 func (r *Rules) settleDue(key record.EntryKey, c *Counts) {
 	if key.IsEnd() {
-		if r.table.Prune(key) {
+		if r.Table.Prune(key) {
 			c.Pruned++
 		}
 	} else if r.endIfDue(key) {
@@ -52,12 +52,12 @@ func (r *Rules) settleDue(key record.EntryKey, c *Counts) {
 // hasWork reports whether another tick is needed at once.
 func (r *Rules) hasWork(horizon binding.Time) bool {
 	busy := func(src *source.Source) bool {
-		return src.Sweeping || r.sources.IsRetiring(src) || src.Proof.Overdue.Walking
+		return src.Sweeping || r.Sources.IsRetiring(src) || src.Proof.Overdue.Walking
 	}
-	if _, reviewing := r.Links.Review(); reviewing || r.Patrol.UnderWay() || slices.ContainsFunc(r.sources.All, busy) {
+	if _, reviewing := r.Links.Review(); reviewing || r.Patrol.UnderWay() || slices.ContainsFunc(r.Sources.All, busy) {
 		return true
 	}
-	_, due := r.table.NextDue(horizon)
+	_, due := r.Table.NextDue(horizon)
 	return due
 }
 
@@ -65,8 +65,8 @@ func (r *Rules) hasWork(horizon binding.Time) bool {
 // agents time for their next look. Without this delay, each lease would be marked as overdue just before it ends.
 func (r *Rules) horizon() binding.Time {
 	t := r.Clock
-	for _, src := range r.sources.All {
-		if until := src.ProvenUntil(); r.sources.Grace > 0 && until > r.Clock-source.MarkAfter {
+	for _, src := range r.Sources.All {
+		if until := src.ProvenUntil(); r.Sources.Grace > 0 && until > r.Clock-source.MarkAfter {
 			t = min(t, until)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 func TestEverythingDueIsFound(t *testing.T) {
 	slowtest.Skip(t)
 	const clients, first, last, start = 100_000, 2000, 1000, binding.Time(1_000_000)
-	s := store.New()
+	s := storetest.NewAtNewestLevel()
 	grant := func(clock binding.Time, duids []string, valid func(i int) uint32) {
 		b := store.Batch{Index: uint64(clock), Clock: clock, Source: "kea", Epoch: 1}
 		for i, duid := range duids {

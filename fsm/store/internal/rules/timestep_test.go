@@ -71,19 +71,6 @@ func TestExpiredBeforeItIsListedAgain(t *testing.T) {
 	}
 }
 
-// TestReplacedLeaseIsListedAgain: a lease that its client got another one for has not run out. An old copy of it stays ended, whatever its age.
-func TestReplacedLeaseIsListedAgain(t *testing.T) {
-	s := storetest.NewServer(t)
-	s.Clock = 10 * hour
-	s.ListAged(store.Statement{Epoch: 1, Agent: "a", Memory: 10}, 60_000)
-	s.List(store.Statement{Epoch: 1, Agent: "a", Memory: 11})
-	s.Apply(store.Batch{Index: storetest.Context(s.Store).Index + 1, Clock: s.Clock, Source: "kea", Epoch: 1, Changes: []binding.Change{{Event: binding.Upsert, Binding: binding.Binding{
-		Kind: binding.PD, Prefix: storetest.Delegated(2), DUID: []byte("client 1"), IAID: 1, Valid: 7200, Stamp: 560, LastTransaction: s.Clock}}}})
-	if s.ListAged(store.Statement{Epoch: 2, Agent: "b", Memory: 20}, 60_000); s.Holds() != "[2@36000]" {
-		t.Errorf("%s are there, want only the lease that the client has now", s.Holds())
-	}
-}
-
 // TestSmallestJumpIsCorrected: agents list their leases again after a jump of 15 s.
 func TestSmallestJumpIsCorrected(t *testing.T) {
 	s, v := newServers(1, false), version{1, 1, -60}

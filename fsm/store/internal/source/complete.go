@@ -56,6 +56,13 @@ type Agent struct {
 	dataSince   binding.Time // since when its IPv4 resyncs have had their present Memory; 0 if unknown
 	wentBack    bool         // whether its newest resync has left older versions for its partner's to judge
 	unwrittenIn uint64       // the epoch of the session that has found its server's lease file unwritten: see noteUnwritten
+
+	// From format level 15 on:
+	apartUntil     binding.Time // its last look at its server without a partner
+	wentBackAt     binding.Time // see noteWentBack
+	memory         uint32       // of its newest finished resync
+	hasKept        bool         // whether its open resync has listed a client that its server had
+	hasListedOlder bool         // whether it has listed older data than its server had
 }
 
 // informed reports whether, at the last look, the agent's server was receiving its partners' leases or had been told that they are down.
@@ -235,6 +242,9 @@ func (s *Set) recordLook(src *Source, r proof.Record) {
 		a.copiedUntil = a.Contact
 	}
 	a.contactLost = max(a.contactLost, contactLost)
+	if s.Level.Facts && (r.Partner == proof.Apart || r.Partner == proof.Down) {
+		a.apartUntil = r.Complete
+	}
 	a.hadUpdates = a.hadUpdates || r.Partner == proof.Updated
 	a.Record, a.renamed = r, a.renamed && r.Complete == a.Complete
 	c.Pushed, c.partnerGone = false, c.partnerGone && !partnerIsBack

@@ -153,7 +153,7 @@ func TestOlderCopyOfAPartnerSettlesNoDeletion(t *testing.T) {
 	s.Send("x", a.Epoch, renewal, s.EndOf(renewal, binding.Deleted))
 	r.want("after the release", "unseen source 0", "renew", "unseen deleted 5 25")
 	s.Send("x", b.Epoch, storetest.Grant6(1, t0))
-	r.want("b is back", "renew")
+	r.want("b is back")
 }
 
 // The copy of a lease at the partner of an ISC dhcpd has no line.

@@ -1,6 +1,11 @@
 package source
 
-import "github.com/leasehold/leasehold/fsm/binding"
+import (
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+)
 
 // Forget selects which bindings of a source are ended at an operator's request. The zero value selects all bindings of the source, and also
 // the source's link definitions.
@@ -27,6 +32,9 @@ func (s *Set) Forget(src *Source, what Forget) {
 		src.sweepRules[gen] = sweepRule{all: true, forget: true}
 	}
 	src.beginSweep()
+	if !what.Keep {
+		s.forgetFacts(src, what.Missing, what.Agent)
+	}
 	hadLost := src.Trust.LostUntil > s.Clock || len(selected) > 0
 	src.comparing = nil
 	delete(src.Comparisons, what.Agent)
@@ -41,6 +49,21 @@ func (s *Set) Forget(src *Source, what Forget) {
 		s.retireLinks(src, anyAgent)
 	}
 	s.forgetProofs(src, what, hadLost)
+}
+
+// pendingForget is a Forget whose sweep is under way.
+type pendingForget struct {
+	at      binding.Time
+	missing bool
+	agent   string
+}
+
+// forgetFacts makes the sweep remove the doubts that no generation leads to.
+func (s *Set) forgetFacts(src *Source, missing bool, agent string) {
+	if s.Level.Facts {
+		others := slices.DeleteFunc(slices.Clone(src.forgets), func(f pendingForget) bool { return f.missing == missing && f.agent == agent })
+		src.forgets = append(others[max(0, len(others)-2*record.MaxAgents):], pendingForget{s.Clock, missing, agent})
+	}
 }
 
 // selects reports whether the leases of a resync are to end. nil stands for the leases that came without a resync.

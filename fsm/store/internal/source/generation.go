@@ -35,7 +35,7 @@ func (s *Set) MakeRoom(src *Source, spare int) bool {
 		}
 	}
 	src.Sweeping = true
-	return src.SpareGenerations() > spare // the spare one is for sharedGeneration
+	return src.SpareGenerations() > spare // the spare one is for SharedGeneration
 }
 
 // SpareGenerations returns how many generation numbers stay free if another resync of the source begins.
@@ -100,8 +100,8 @@ func (s *Set) DropEmptyResyncs(src *Source) {
 // generations. Such a binding does not end just because one agent's resync omits it.
 const severalAgents = "\x00"
 
-// sharedGeneration returns the generation that belongs to severalAgents, and creates it if there is none.
-func (src *Source) sharedGeneration() uint8 {
+// SharedGeneration returns the generation that belongs to severalAgents, and creates it if there is none.
+func (src *Source) SharedGeneration() uint8 {
 	for i := len(src.resyncs) - 1; i >= 0; i-- {
 		if src.resyncs[i].Agent == severalAgents {
 			return src.resyncs[i].gen
@@ -125,7 +125,7 @@ func (src *Source) IsShared(gen uint8) bool {
 // counts as free.
 func (src *Source) SharedGenerationAfter(gen uint8) uint8 {
 	src.LeasesByGeneration[gen]--
-	shared := src.sharedGeneration()
+	shared := src.SharedGeneration()
 	src.LeasesByGeneration[gen]++
 	return shared
 }

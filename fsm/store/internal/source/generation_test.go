@@ -10,7 +10,7 @@ import (
 
 // TestGenerationsComeRound runs more resyncs than a generation can count.
 func TestGenerationsComeRound(t *testing.T) {
-	s := store.New()
+	s := storetest.NewAtNewestLevel()
 	up := func(n int) store.Batch {
 		return store.Batch{Index: 1, Clock: 1000, Source: "kea", Changes: []binding.Change{{Event: binding.Upsert, Binding: binding.Binding{
 			Kind: binding.PD, Prefix: storetest.Delegated(n), DUID: []byte("duid"), Valid: 1000, LastTransaction: 900}}}}

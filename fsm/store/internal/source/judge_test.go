@@ -134,15 +134,17 @@ func TestALeaseThatLostAgainstAnotherSourceIsNotCalledFree(t *testing.T) {
 			s.Send("red", red.Epoch, older)
 		}
 		s.Restart(t)
-		if got := s.Judged(all, "192.0.2.10", "192.0.2.11"); got != "?F ?" {
-			t.Errorf("red first %v: while red's client has the address: %q", redFirst, got)
+		if got := s.Judged(all, "192.0.2.10", "192.0.2.11"); s.Len() != 1 || got[1] != 'F' {
+			t.Errorf("red first %v: while red's client has the address: %d leases, %q", redFirst, s.Len(), got)
 		}
 		if redFirst {
 			s.Send("red", red.Epoch, release(older))
 		} else {
 			s.Now += 900_000
+			s.Looked("red", "a", proof.None)
+			s.Settle()
 		}
-		if got := s.Judged(all, "192.0.2.10", "192.0.2.11"); got != "FF u" {
+		if got := s.Judged(all, "192.0.2.10", "192.0.2.11"); got != "FF u" || s.Len() != 0 {
 			t.Errorf("red first %v: after red's lease has ended: %q", redFirst, got)
 		}
 	}

@@ -22,7 +22,7 @@ type suspicion struct {
 	kept  newestKept   // the newest lease that the resync repeated unchanged
 	after binding.Time // only the leases of resyncs that began after this time are evidence: earlier losses were judged before
 	began binding.Time // the leases of resyncs that began after this time are not evidence
-	older bool         // whether a missing lease came back in an older version: see noteFound
+	older bool         // whether a missing lease came back in an older version: see NoteFound
 
 	justLooked bool // whether the agent had looked at its server just before the resync
 }
@@ -39,9 +39,9 @@ func (k *newestKept) add(stamp uint32) {
 	}
 }
 
-// noteFound records that a missing lease was reported again while its source is in doubt after a loss. old is the stored lease, and e is the report.
+// NoteFound records that a missing lease was reported again while its source is in doubt after a loss. old is the stored lease, and e is the report.
 // The server's data may have been restored; reviewLoss checks that later.
-func (src *Source) noteFound(old, e *record.Entry) {
+func (src *Source) NoteFound(old, e *record.Entry) {
 	x := &src.Proof.suspicion
 	inDoubt := src.Trust.LostUntil != 0 && len(src.Proof.agents) > 0 && x.until == 0
 	if !inDoubt || old.Source != src.Number || !src.Lacks(old.Generation) {
@@ -75,6 +75,12 @@ func (s *Set) NoteUndoneEnd(by *Reporter, end, e *record.Entry) {
 
 // mayHaveKeptCopy reports whether a server may have missed the end of the IPv4 lease e. It gives its copy back when the pair synchronizes.
 func (s *Set) mayHaveKeptCopy(src *Source, e *record.Entry) bool {
+	isClaimed := s.contests.ofAddress(netip.AddrFrom4([4]byte(e.Octets[:4])), func(*contest) bool { return true }) != 0
+	return isClaimed || s.mayHaveUnknownCopy(src, e)
+}
+
+// mayHaveUnknownCopy reports whether a server may have a copy of the lease e that no agent has reported.
+func (s *Set) mayHaveUnknownCopy(src *Source, e *record.Entry) bool {
 	isClaimUnknown := func(a Agent) bool {
 		if a.InMaintenance() {
 			return e.LastTransaction <= a.maintenance.Add(VouchFor)
@@ -82,8 +88,7 @@ func (s *Set) mayHaveKeptCopy(src *Source, e *record.Entry) bool {
 		hasUnseenPartner := a.Partner != proof.None && len(src.Proof.agents) == 1
 		return hasUnseenPartner || a.Complete <= e.LastTransaction || a.untracked.until > s.Clock
 	}
-	isClaimed := s.contests.ofAddress(netip.AddrFrom4([4]byte(e.Octets[:4])), func(*contest) bool { return true }) != 0
-	return isClaimed || slices.ContainsFunc(src.Proof.agents, isClaimUnknown)
+	return slices.ContainsFunc(src.Proof.agents, isClaimUnknown)
 }
 
 // reviewLoss checks again whether a server has lost data, because its data may have been restored. The sign of that is missing leases that have

@@ -204,16 +204,16 @@ func TestCopyWithTheSameEndIsNotMissing(t *testing.T) {
 	}
 }
 
-func TestOlderVersionsAtAllServersCountAsMissing(t *testing.T) {
+func TestOlderVersionsCountAsMissing(t *testing.T) {
 	s := storetest.NewDriver()
 	s.SetLevel(level.Max)
 	old, renewed := storetest.Grant6(1, s.Now-5000), storetest.Grant6(1, s.Now)
 	s.State6("x", storetest.Run("a", 1), renewed)
 	s.State6("x", storetest.Run("b", 2), renewed)
 	s.LookAfter(7000, "a", "b")
-	for want, agent := range []string{"a", "b"} {
-		s.State6("x", storetest.Run(agent, uint64(3+want)), old)
-		if got := s.Comparisons("x")[want]; got.Missing != uint64(want) {
+	for i, agent := range []string{"a", "b"} {
+		s.State6("x", storetest.Run(agent, uint64(3+i)), old)
+		if got := s.Comparisons("x")[i]; got.Missing != 1 {
 			t.Errorf("after the restore of %s: %+v", agent, got)
 		}
 	}

@@ -37,8 +37,7 @@ func TestAServerInMaintenanceCountsAgainAtAnySignOfLife(t *testing.T) {
 			s.WantFree(t, "b is back", false, proof.Apart, "a", "b")
 			s.Now += 1000
 			s.State("x", b, storetest.PairPool(), lease)
-			s.WantLeases(t, "b has missed the release", 0)
-			s.WantFree(t, "b has missed the release", false, proof.Apart, "a", "b")
+			s.WantLeases(t, "b has missed the release, or an operator has deleted the lease only at a", 1)
 			s.Send("x", b.Epoch, s.EndOf(lease, binding.Deleted))
 			s.WantFree(t, "b has deleted it", true, proof.Apart, "a", "b")
 		})
@@ -183,6 +182,7 @@ func TestAPrefixThatOnlyAServerInMaintenanceHasIsNotLost(t *testing.T) {
 	s, a, _ := storetest.NewPair(early, late)
 	s.LookAfter(6000, "a", "b")
 	s.Send("x", a.Epoch, s.EndOf(early, binding.Deleted))
+	s.Now += 1000
 	s.Forget(storetest.Context(s.Store).Index+1, s.Now, "x", store.Forget{Agent: "b", Maintenance: true})
 	s.State6("x", a, s.EndOf(early, binding.Deleted), s.EndOf(late, binding.Deleted))
 	s.WantLeases(t, "a has deleted one before b went down, and one after", 1)

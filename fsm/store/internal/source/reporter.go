@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/copies"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
@@ -82,6 +83,22 @@ func (by *Reporter) Overrides(old *record.Entry) bool {
 	return by.Resync != nil && by.Resync.All && by.Resync.beganAfter(old)
 }
 
+// OverridesFact is Overrides for a fact. The reporter must be sending a complete list.
+func (by *Reporter) OverridesFact(x *copies.Fact) bool {
+	if x.IsListed {
+		return by.Resync.beganAfter(&record.Entry{Generation: x.Generation})
+	}
+	return x.Seen <= by.Resync.began
+}
+
+// WatchesRepeats reports whether NoteRepeated has anything to do.
+func (by *Reporter) WatchesRepeats() bool {
+	return by.Trust.LostUntil != 0 || (by.Resync != nil && by.Resync.repeated != nil)
+}
+
+// HasSeveralAgents reports whether the source has more than one agent.
+func (src *Source) HasSeveralAgents() bool { return len(src.Proof.agents) > 1 }
+
 // IsOfPair reports whether the reporter is one of several agents of its source.
 func (by *Reporter) IsOfPair() bool {
 	return len(by.Proof.agents) > 1 && (by.Resync == nil || !by.Resync.All)
@@ -89,7 +106,7 @@ func (by *Reporter) IsOfPair() bool {
 
 // NoteRepeated records that the running resync has repeated a binding of an earlier generation.
 func (by *Reporter) NoteRepeated(old *record.Entry, e *record.Entry) {
-	by.noteFound(old, e)
+	by.NoteFound(old, e)
 	if by.Resync == nil || by.Resync.repeated == nil || old.Generation == by.Generation {
 		return
 	}

@@ -261,12 +261,18 @@ func (s *Set) judgeResync(src *Source, st *resync, end ResyncEnd) {
 	if st.All || len(src.Proof.agents) == 1 { // its only server no longer has them
 		s.contests.removeBefore(src.Number, st.began)
 	}
+	if st.All && s.Level.Facts {
+		src.forgets = append(slices.Clone(src.forgets[max(0, len(src.forgets)-2*record.MaxAgents):]), pendingForget{at: st.began - 1})
+	}
 	src.reviewLoss()
 	if src.wasWiped(st) || end.Lost && st.Memory != 0 {
 		src.separateMemory(st)
 	}
 	judged := src.judgedUpTo(st.Agent)
 	s.setSweepRules(src, st, end.Now)
+	if s.Level.Facts {
+		s.noteWentBack(src, st, end)
+	}
 	awaitsPartner := ipv4 && src.mayHaveLeftTogether(st)
 	switch {
 	case st.Once && st.All && !st.Copy:

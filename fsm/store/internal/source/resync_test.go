@@ -9,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
+	"github.com/leasehold/leasehold/internal/proof"
 )
 
 // TestServerWhoseClockWasSetForward: its leases seem to have run out, so it lists them no longer, and an agent that begins again finds the same
@@ -194,6 +195,7 @@ func TestStrangersUnderOneName(t *testing.T) {
 		}
 		s.Clock += 60_000
 	}
+	s.Complete(storetest.Context(s.Store).Index, s.Clock, []proof.Record{{Source: 1, Agent: "a", Complete: s.Clock}, {Source: 1, Agent: "b", Complete: s.Clock}})
 	if got := s.List(a, [2]int{1, 500}); got != "[1 3 4]" {
 		t.Errorf("%s are there; a has given up 2", got)
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/copies"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
@@ -79,6 +80,7 @@ func (src *Source) beginSweep() {
 // EndSweep is called when the sweep has passed the last lease.
 func (src *Source) EndSweep() {
 	src.Sweeping, src.Swept, src.sweepRules, src.Proof.suspicion = false, record.EntryKey{}, nil, suspicion{}
+	src.forgets = nil
 	src.compareAll()
 }
 
@@ -121,10 +123,28 @@ func (src *Source) Relabels(r record.Record, e record.Packed) bool {
 	return e.Source() == src.Number && src.sweepRules[e.Generation()].merge
 }
 
+// Merges reports whether the sweep under way moves the leases of a generation to the shared one.
+func (src *Source) Merges(gen uint8) bool { return src.sweepRules != nil && src.sweepRules[gen].merge }
+
+// Removes reports whether the sweep under way removes a fact of this source, because an operator or a complete list has said so.
+func (src *Source) Removes(x *copies.Fact) bool {
+	if x.IsListed && src.IsForgotten(x.Generation) {
+		return true
+	}
+	if x.Use == copies.Gone && !x.Held { // it only ends other copies
+		return false
+	}
+	isInDoubt := !x.Held || (x.Conflict != 0 && !x.Server.Runs) // no report will settle it
+	return slices.ContainsFunc(src.forgets, func(f pendingForget) bool {
+		isOfAgent := f.agent == "" || f.agent == x.Server.Agent || (x.Server.Agent == "" && src.Proof.agent(f.agent) == nil) // it is forgotten already
+		return x.Seen <= f.at && isOfAgent && (isInDoubt || (!f.missing && !x.IsListed))
+	})
+}
+
 // Relabel updates a binding that survives the sweep. It merges old generations, and removes the source's claims that the sweep ends.
 func (src *Source) Relabel(e *record.Entry) {
 	if e.Source == src.Number && src.sweepRules[e.Generation].merge {
-		e.Generation = src.sharedGeneration()
+		e.Generation = src.SharedGeneration()
 	}
 	var left record.Claim
 	for x := range e.OtherClaims.All {
@@ -133,7 +153,7 @@ func (src *Source) Relabel(e *record.Entry) {
 		case src.sweepEnds(x.Generation, e.Stamp, e.Valid):
 			continue
 		case src.sweepRules[x.Generation].merge:
-			x.Generation = src.sharedGeneration()
+			x.Generation = src.SharedGeneration()
 		}
 		left.Add(x, e.Source)
 	}

@@ -3,6 +3,7 @@ package storetest
 import (
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/btree"
+	"github.com/leasehold/leasehold/fsm/store/internal/copies"
 	"github.com/leasehold/leasehold/fsm/store/internal/rules"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
@@ -31,6 +32,7 @@ func Index(s *store.Store, name string) *btree.Index {
 
 // CheckMemory returns an error if the store has lost a page or a leaf.
 func CheckMemory(s *store.Store) error {
-	return Clients(s).Epochs.CheckMemory([]*btree.Tree{Clients(s), treeOf(s, "places")},
+	facts := fieldtest.Reader[table.Table, [copies.Concerns]*btree.Tree]("facts")(Table(s))
+	return Clients(s).Epochs.CheckMemory(append(facts[:], Clients(s), treeOf(s, "places")),
 		[]*btree.Index{Index(s, "addresses"), Index(s, "duids"), Index(s, "relays"), Index(s, "remotes")})
 }

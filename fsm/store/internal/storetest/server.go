@@ -40,7 +40,7 @@ type Server struct {
 
 // NewServer returns a Server with an empty store.
 func NewServer(t testing.TB) *Server {
-	s := store.New()
+	s := NewAtNewestLevel()
 	return &Server{s, t, 1_000_000}
 }
 

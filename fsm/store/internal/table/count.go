@@ -2,6 +2,7 @@ package table
 
 import (
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/copies"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
@@ -11,6 +12,8 @@ type sums struct {
 	Ended     uint64
 	temporary uint64      // entries of kind TA, in force or ended
 	Delegated [129]uint64 // delegated prefixes in force, by length
+
+	Facts [copies.Concerns]uint64 // addresses that have stored facts
 }
 
 // count adds an entry to the sums, the census and the counts of its sources. uncount undoes that.

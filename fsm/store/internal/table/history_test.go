@@ -14,7 +14,7 @@ import (
 
 // TestMarksAreTheChanges compares what is collected with what is in the state behind it.
 func TestMarksAreTheChanges(t *testing.T) {
-	s := store.New()
+	s := storetest.NewAtNewestLevel()
 	s.SetHistory(time.Hour)
 	storetest.BenchLinks(s)
 	s.CollectMarks(100)
@@ -74,7 +74,7 @@ func TestMarksAreTheChanges(t *testing.T) {
 
 // TestMarksOverTheLimitAreLost names the newest that is missing.
 func TestMarksOverTheLimitAreLost(t *testing.T) {
-	s := store.New()
+	s := storetest.NewAtNewestLevel()
 	s.CollectMarks(3)
 	for n := range 4 {
 		storetest.ApplyClients(s, storetest.BenchStart, storetest.AsIs, n)
@@ -90,7 +90,7 @@ func TestMarksOverTheLimitAreLost(t *testing.T) {
 
 // TestHistoryAfterIsTheNewestForgotten prunes ends one after the other, on a store and on one restored from it.
 func TestHistoryAfterIsTheNewestForgotten(t *testing.T) {
-	s := store.New()
+	s := storetest.NewAtNewestLevel()
 	s.SetHistory(10 * time.Second)
 	s.CollectMarks(100)
 	storetest.ApplyClients(s, storetest.BenchStart, storetest.AsIs, 1, 2)

@@ -24,7 +24,7 @@ func handOn(s *store.Store, n uint64, event binding.Event) store.Counts {
 
 // An address that many clients had one after the other is the last one's, whether the one before had let it go or not.
 func TestCrowdedAddress(t *testing.T) {
-	s := store.New()
+	s := storetest.NewAtNewestLevel()
 	for n := range uint64(10 * table.Crowd) {
 		if c := handOn(s, n, binding.Upsert); c.Changed != 1 {
 			t.Fatalf("client %d: %+v", n, c)

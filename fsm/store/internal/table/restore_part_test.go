@@ -19,7 +19,7 @@ import (
 // manyParts is a snapshot that is restored in several parts, and the store that it is of.
 func manyParts(t *testing.T) (*store.Store, []byte) {
 	t.Helper()
-	s := store.New()
+	s := storetest.NewAtNewestLevel()
 	storetest.BenchLinks(s)
 	storetest.FillStore(t, s, 40_000)
 	v := s.Snapshot()

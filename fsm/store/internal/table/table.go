@@ -6,6 +6,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/link"
 	"github.com/leasehold/leasehold/fsm/store/internal/btree"
+	"github.com/leasehold/leasehold/fsm/store/internal/copies"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
@@ -20,6 +21,8 @@ type Table struct {
 	duids     *btree.Index // by client DUID; Pair.DUID is 0
 	relays    *btree.Index // by relay-id
 	remotes   *btree.Index // by remote-id, and by the client-id of an IPv4 lease
+
+	facts [copies.Concerns]*btree.Tree // see facts.go
 
 	crowd   int     // number of entries from which an address is cached in crowded
 	crowded holders // by hash of the address
@@ -51,6 +54,9 @@ func New(h record.Hasher, links *link.Table, counts *record.Ledger) *Table {
 	e := &t.epochs
 	t.clients, t.places = btree.NewTree(e), btree.NewTree(e)
 	t.addresses, t.duids, t.relays, t.remotes = btree.NewIndex(e), btree.NewIndex(e), btree.NewIndex(e), btree.NewIndex(e)
+	for i := range t.facts {
+		t.facts[i] = btree.NewTree(e)
+	}
 	return t
 }
 

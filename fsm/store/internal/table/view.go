@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/btree"
+	"github.com/leasehold/leasehold/fsm/store/internal/copies"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
@@ -15,6 +16,7 @@ type View struct {
 	Hash      record.Hasher
 	Clients   btree.TreeRoot
 	places    btree.TreeRoot
+	facts     [copies.Concerns]btree.TreeRoot
 	Addresses btree.IndexRoot
 	DUIDs     btree.IndexRoot
 	Relays    btree.IndexRoot
@@ -32,8 +34,12 @@ type View struct {
 func (t *Table) Freeze() View {
 	t.epochs.Collect()
 	t.flushIndexes(0)
+	var facts [copies.Concerns]btree.TreeRoot
+	for i, tree := range t.facts {
+		facts[i] = rootOf(tree)
+	}
 	return View{
-		Hash: t.hash, Sums: t.Sums, fetches: t.fetches, Pin: t.epochs.PinNow(),
+		Hash: t.hash, Sums: t.Sums, fetches: t.fetches, Pin: t.epochs.PinNow(), facts: facts,
 		Clients:   btree.TreeRoot{Root: t.clients.Root, Height: t.clients.Height},
 		places:    btree.TreeRoot{Root: t.places.Root, Height: t.places.Height},
 		Addresses: btree.IndexRoot{Root: t.addresses.Root, Height: t.addresses.Height},

@@ -71,19 +71,21 @@ func (t *Table) EachPrefixAround(duid []byte, e *record.Entry, f func(Stored)) (
 
 // NextDue finds the first entry that is due by the given time. It searches in key order, which does not depend on the page layout, so the result is the same
 // on every node. On the way, it recomputes the bounds of pages in which nothing is due.
-func (t *Table) NextDue(by binding.Time) (record.EntryKey, bool) {
+func (t *Table) NextDue(by binding.Time) (record.EntryKey, bool) { return nextDue(t.clients, by) }
+
+func nextDue(tree *btree.Tree, by binding.Time) (record.EntryKey, bool) {
 	var p btree.Path
-	for t.clients.SeekDue(&p, by) {
+	for tree.SeekDue(&p, by) {
 		for i := range p.Page.Count() {
 			r := p.Page.Record(i)
 			for e := range r.All {
-				if e.Due(t.History) <= by {
+				if e.Due(tree.History) <= by {
 					return r.KeyOf(p.Page.Place(i), e), true
 				}
 			}
 		}
-		t.clients.MakeWritable(&p)
-		t.clients.Tighten(&p)
+		tree.MakeWritable(&p)
+		tree.Tighten(&p)
 	}
 	return record.EntryKey{}, false
 }

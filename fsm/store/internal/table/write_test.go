@@ -25,7 +25,7 @@ func TestClientWithThousandsOfPrefixes(t *testing.T) {
 		}
 		return binding.AppendChain(nil, netip.Addr{}, []binding.Level{{Link: netip.MustParseAddr("2001:db8:ffff::1"), Peer: netip.MustParseAddr("fe80::1"), Options: o}})
 	}
-	s := store.New()
+	s := storetest.NewAtNewestLevel()
 	b := store.Batch{Index: 1, Clock: 1000, Source: "kea"}
 	for i := range prefixes {
 		n := i * 7919 % prefixes

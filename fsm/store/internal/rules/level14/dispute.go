@@ -1,4 +1,4 @@
-package rules
+package level14
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/rules"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
 	"github.com/leasehold/leasehold/internal/leaseevent"
@@ -88,7 +89,7 @@ func (c *side) disagrees(won *side) (kind binding.ConflictKind, ok bool) {
 
 // settleConflicts removes the contest and the dispute that e's agent has for e's address. The newer report e makes them out of date.
 func (r *Rules) settleConflicts(e *record.Entry) {
-	r.sources.SettleContest(e)
+	r.Sources.SettleContest(e)
 	r.removeDispute(e)
 }
 
@@ -99,7 +100,7 @@ func (r *Rules) removeDispute(e *record.Entry) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	key := disputeKey{e.Address(), e.Source, r.sources.AgentOf(e)}
+	key := disputeKey{e.Address(), e.Source, r.Sources.AgentOf(e)}
 	if row := d.rows[key]; row != nil && row.outlastsItsServer(r.Clock) {
 		row.isDropped = true
 	} else {
@@ -114,9 +115,9 @@ func (r *Rules) endDispute(duid []byte, end *record.Entry) {
 	if len(d.rows) == 0 {
 		return
 	}
-	key := disputeKey{end.Address(), end.Source, r.sources.AgentOf(end)}
+	key := disputeKey{end.Address(), end.Source, r.Sources.AgentOf(end)}
 	row := d.rows[key]
-	if row != nil && (bytes.Equal(duid, row.lost.duid) || (len(duid) == 0 && !row.wasDroppedBy(r.sources.At(end.Source)))) {
+	if row != nil && (bytes.Equal(duid, row.lost.duid) || (len(duid) == 0 && !row.wasDroppedBy(r.Sources.At(end.Source)))) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		delete(d.rows, key)
@@ -144,7 +145,7 @@ func (r *Rules) wasGivenBack(duid []byte, e *record.Entry) bool {
 
 // mayHaveComeBack reports whether the lease e, which seems to have ended, may be a new grant by a clock that is behind.
 func (r *Rules) mayHaveComeBack(old, e *record.Entry) bool {
-	return r.followsOwnDeletion(old, e) && !r.sources.At(e.Source).IsOpen(e.Generation)
+	return r.followsOwnDeletion(old, e) && !r.Sources.At(e.Source).IsOpen(e.Generation)
 }
 
 func isReportedEnd(end record.Packed) bool {
@@ -154,14 +155,14 @@ func isReportedEnd(end record.Packed) bool {
 // hasStoredEnd reports whether the client of the lease e has an end of the same address that matches.
 func (r *Rules) hasStoredEnd(duid []byte, e *record.Entry, matches func(end record.Packed) bool) (found bool) {
 	address, records := e.Address(), 0
-	r.table.EachRecord(duid, e.Kind, func(_ uint64, rec record.Record) bool {
+	r.Table.EachRecord(duid, e.Kind, func(_ uint64, rec record.Record) bool {
 		for end := range rec.All {
 			if end.State() != binding.Active && end.Holds(&address) && matches(end) {
 				found = found || !e.IPv4() || !record.HaveOtherClientIDs(duid, rec.Unpack(end).Options, e.Options)
 			}
 		}
 		records++
-		return !found && records < lookupCost
+		return !found && records < rules.LookupCost
 	})
 	return found
 }
@@ -216,14 +217,6 @@ func (d *disputes) compact() {
 	d.order = kept
 }
 
-// Conflicts lists the bindings about which sources disagree, as far as one store has seen.
-type Conflicts struct {
-	Rows    []binding.Conflict // sorted by address, prefix length, and name of the losing source
-	Since   binding.Time       // Rows lacks the conflicts whose last report was before this time; 0 if Rows is complete
-	Dropped uint64             // number of rows that were dropped since the node started, because the table was full
-	Total   map[binding.ConflictKind]uint64
-}
-
 func compareDisputes(x, y disputeKey) int {
 	return cmp.Or(bytes.Compare(x.address.Octets[:], y.address.Octets[:]), cmp.Compare(x.address.Bits, y.address.Bits),
 		cmp.Compare(x.source, y.source), cmp.Compare(x.agent, y.agent))
@@ -238,18 +231,18 @@ func (r *Rules) noteDispute(lostDUID []byte, lost *record.Entry, wonDUID []byte,
 		x.clientID, y.clientID = record.Lease4(lostDUID, lost.Options).ClientID, record.Lease4(wonDUID, won.Options).ClientID
 	}
 	kind, differ := x.disagrees(&y)
-	x.agent, y.agent = r.sources.AgentOf(lost), r.sources.AgentOf(won)
+	x.agent, y.agent = r.Sources.AgentOf(lost), r.Sources.AgentOf(won)
 	sameSource, valid := x.source == y.source, x.expiry() > r.Clock
 	twoServers := !sameSource || x.agent != y.agent
 	twoClients := !lost.Ended() && x.isOtherClient(&y)
 	if valid && twoServers && twoClients {
-		r.emit(leaseevent.Doubt, leaseevent.Conflict, 0, lostDUID, lost)
+		r.Emit(leaseevent.Doubt, leaseevent.Conflict, 0, lostDUID, lost)
 	}
 	harmless := sameSource && kind != binding.ClientKind // the servers of a pair hear of renewals and ends at different times
 	if !differ || !valid || !twoServers || harmless {
 		r.removeDispute(lost)
-		if r.sources.RunningAgent(lost.Source, lost.Generation) == nil { // lost may be older than an agent's contest
-			r.sources.SettleContest(lost)
+		if r.Sources.RunningAgent(lost.Source, lost.Generation) == nil { // lost may be older than an agent's contest
+			r.Sources.SettleContest(lost)
 		}
 		return
 	}
@@ -257,7 +250,7 @@ func (r *Rules) noteDispute(lostDUID []byte, lost *record.Entry, wonDUID []byte,
 		return
 	}
 	if lost.IPv4() && twoClients {
-		r.sources.NoteContest(lostDUID, lost, sameSource)
+		r.Sources.NoteContest(lostDUID, lost, sameSource)
 	}
 	x.duid, y.duid = bytes.Clone(x.duid), bytes.Clone(y.duid)
 	x.clientID, y.clientID = bytes.Clone(x.clientID), bytes.Clone(y.clientID)
@@ -267,7 +260,7 @@ func (r *Rules) noteDispute(lostDUID []byte, lost *record.Entry, wonDUID []byte,
 // noteFormerWinner lists the stored lease as a loser of a split, because the other client's lease e has replaced it. Its server may have lost it.
 func (r *Rules) noteFormerWinner(stored *table.Stored, duid []byte, e *record.Entry) {
 	lost, won := sideOf(bytes.Clone(stored.DUID), &stored.Entry), sideOf(bytes.Clone(duid), e)
-	lost.agent = r.sources.AgentOf(e)
+	lost.agent = r.Sources.AgentOf(e)
 	row := dispute{lost: lost, won: won, gen: e.Generation, kind: binding.ClientKind, first: r.Clock, last: r.Clock, isSplit: true}
 	r.Disputes.add(disputeKey{e.Address(), e.Source, lost.agent}, row)
 }
@@ -277,10 +270,10 @@ func (r *Rules) noteFormerWinner(stored *table.Stored, duid []byte, e *record.En
 func (r *Rules) noteOverwritten(stored *table.Stored, c *binding.Change) {
 	e, end := &stored.Entry, &c.Binding
 	if e.IPv4() {
-		r.sources.NoteDisplaced(stored.DUID, e)
+		r.Sources.NoteDisplaced(stored.DUID, e)
 	}
 	lost := sideOf(bytes.Clone(stored.DUID), e)
-	lost.agent = r.sources.AgentOf(e)
+	lost.agent = r.Sources.AgentOf(e)
 	won := side{source: e.Source, kind: end.Kind, state: c.Reason, duid: bytes.Clone(end.DUID), iaid: end.IAID, lastTransaction: end.LastTransaction}
 	row := dispute{lost: lost, won: won, gen: e.Generation, kind: binding.ClientKind, first: r.Clock, last: r.Clock, isSplit: true, isDropped: true}
 	r.Disputes.add(disputeKey{e.Address(), e.Source, lost.agent}, row)
@@ -298,13 +291,13 @@ func (d *disputes) Totals() map[binding.ConflictKind]uint64 {
 }
 
 // Unresolved returns the conflicts that still exist in the newest state, which it gets from takeView. Any goroutine may call it.
-func (d *disputes) Unresolved(takeView func() (binding.View, *source.View)) Conflicts {
+func (d *disputes) Unresolved(takeView func() (binding.View, *source.View)) rules.Conflicts {
 	d.mu.Lock()
 	rows := make(map[disputeKey]dispute, len(d.rows))
 	for k, row := range d.rows {
 		rows[k] = *row
 	}
-	out := Conflicts{Since: d.since, Dropped: d.dropped}
+	out := rules.Conflicts{Since: d.since, Dropped: d.dropped}
 	d.mu.Unlock()
 	out.Total = d.Totals()
 	leases, sources := takeView() // not older than the rows

@@ -1,8 +1,9 @@
-package rules
+package level14
 
 import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/rules"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
@@ -13,42 +14,42 @@ import (
 
 // noteDisplaced is called before the lease e of the client duid replaces the stored entry.
 func (r *Rules) noteDisplaced(by *source.Reporter, stored *table.Stored, duid []byte, e *record.Entry) {
-	wasDisplaced := e.IPv4() && r.sources.SettleDisplaced(duid, e)
+	wasDisplaced := e.IPv4() && r.Sources.SettleDisplaced(duid, e)
 	old := &stored.Entry
 	if !r.hasTwoClients(by, stored, duid, e) || !r.isInUse(old) {
 		return
 	}
-	isNewGrant := r.followsBySameClock(old, e) || (hasTrueStamp(e) && isNear(e.LastTransaction, r.Clock, record.AgeSlack))
+	isNewGrant := r.followsBySameClock(old, e) || (hasTrueStamp(e) && rules.IsNear(e.LastTransaction, r.Clock, record.AgeSlack))
 	_, _, isEarlierClient := r.findEndOf(duid, e, old, false, 0)
 	if wasDisplaced || r.winsInSplit(by, old, e) || r.isCopiedFromUnheardPartner(by, old, e) || (isEarlierClient && !isNewGrant) {
-		r.sources.NoteDisplaced(stored.DUID, old)
+		r.Sources.NoteDisplaced(stored.DUID, old)
 	}
 }
 
 // endDisplaced handles the reported end c of an address that has several users. Kea passes a release on to its partner, which drops whichever
 // lease of the address it has. So the other client is displaced too, and a deletion does not show who has left, unless its agent was only late.
 func (r *Rules) endDisplaced(by *source.Reporter, c *binding.Change, report *record.Entry) {
-	if !report.IPv4() || c.Reason == binding.Expired || !r.sources.HasDisplaced(report) {
+	if !report.IPv4() || c.Reason == binding.Expired || !r.Sources.HasDisplaced(report) {
 		return
 	}
 	a, duid, isDeletion := report.Address(), c.Binding.DUID, c.Reason == binding.Deleted
-	if granted, found := r.sources.DisplacedGrant(duid, report); found && mayRepeatEarlierEnd(by, c, granted) {
+	if granted, found := r.Sources.DisplacedGrant(duid, report); found && mayRepeatEarlierEnd(by, c, granted) {
 		return
 	}
-	wasSeen := r.sources.HasSeenDisplaced(duid, report)
+	wasSeen := r.Sources.HasSeenDisplaced(duid, report)
 	if isDeletion && wasSeen {
-		r.sources.NoteDisplacedDeleted(duid, report)
+		r.Sources.NoteDisplacedDeleted(duid, report)
 	} else {
-		r.sources.SettleDisplaced(duid, report)
+		r.Sources.SettleDisplaced(duid, report)
 	}
-	stored, found := r.table.FindAddress(&a)
-	if !found || !r.isInUse(&stored.Entry) || stored.Entry.HasOtherClaims() || r.sources.RunningAgent(report.Source, report.Generation) == nil {
+	stored, found := r.Table.FindAddress(&a)
+	if !found || !r.isInUse(&stored.Entry) || stored.Entry.HasOtherClaims() || r.Sources.RunningAgent(report.Source, report.Generation) == nil {
 		return
 	}
 	if namesStored := r.isSameClient(by, &stored, duid, report); (namesStored && isDeletion) || (!namesStored && wasSeen) {
-		r.sources.NoteDisplaced(stored.DUID, &stored.Entry)
+		r.Sources.NoteDisplaced(stored.DUID, &stored.Entry)
 		if namesStored {
-			r.sources.NoteDisplacedDeleted(stored.DUID, &stored.Entry)
+			r.Sources.NoteDisplacedDeleted(stored.DUID, &stored.Entry)
 		}
 	}
 }
@@ -66,7 +67,7 @@ func (r *Rules) isOverwrittenByEnd(by *source.Reporter, stored *table.Stored, c 
 	if other, holds := r.findHolders(old, report); !holds || other.Source != 0 {
 		return false
 	}
-	reporter := r.sources.RunningAgent(by.Number, by.Generation)
+	reporter := r.Sources.RunningAgent(by.Number, by.Generation)
 	if reporter.Polls || by.IsOfOtherServer(old) { // a poll skips releases all the time, and a server with other data ends no missing lease
 		return false
 	}
@@ -113,7 +114,7 @@ func (r *Rules) isUnheardOf(by *source.Reporter, duid []byte, e *record.Entry) b
 // only if the partner's agent has reported the time of e, or has seen its server grant the stored lease alone.
 func (r *Rules) winsInSplit(by *source.Reporter, old, e *record.Entry) bool {
 	holder := r.findSoleHolder(old, e)
-	return holder != nil && (!by.IsStillListing() || holder.Complete > e.LastTransaction || r.sources.GrantedAlone(holder, old))
+	return holder != nil && (!by.IsStillListing() || holder.Complete > e.LastTransaction || r.Sources.GrantedAlone(holder, old))
 }
 
 // findSoleHolder returns the partner's agent if only its server has the stored lease, while the running lease e is reported. If that agent is
@@ -121,18 +122,18 @@ func (r *Rules) winsInSplit(by *source.Reporter, old, e *record.Entry) bool {
 // was away. A copy that was lost with the server's data does not count.
 func (r *Rules) findSoleHolder(old, e *record.Entry) *source.Agent {
 	other, _ := r.findHolders(old, e)
-	reporter := r.sources.RunningAgent(e.Source, e.Generation)
+	reporter := r.Sources.RunningAgent(e.Source, e.Generation)
 	if other.Source == 0 || reporter == nil || e.Expiry() <= r.Clock || reporter.HasHadCopy(record.ChangeTime(old.Change)) || r.hasCopy(reporter, old) {
 		return nil
 	}
-	return r.sources.RunningAgent(other.Source, other.Generation)
+	return r.Sources.RunningAgent(other.Source, other.Generation)
 }
 
 // isCopiedFromUnheardPartner reports whether an agent has seen e overwrite a lease that only its server had, while the partner's agent has yet
 // to report the time of e. If the earlier client has released its lease there, that agent will say so.
 func (r *Rules) isCopiedFromUnheardPartner(by *source.Reporter, old, e *record.Entry) bool {
 	other, holds := r.findHolders(old, e)
-	reporter := r.sources.RunningAgent(e.Source, e.Generation)
+	reporter := r.Sources.RunningAgent(e.Source, e.Generation)
 	sawOverwrite := holds && !reporter.Polls && !by.IsStillListing() // a list may skip a release
 	return sawOverwrite && other.Source == 0 && e.Expiry() > r.Clock && by.AwaitsPartnerOf(reporter, e.LastTransaction)
 }
@@ -150,5 +151,5 @@ func (r *Rules) noteReusedAfterLoss(src *source.Source, rec record.Record, end r
 			return
 		}
 	}
-	r.sources.NoteDisplaced(rec.DUID(), &lost)
+	r.Sources.NoteDisplaced(rec.DUID(), &lost)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/copies"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 	"github.com/leasehold/leasehold/internal/proof"
 )
@@ -221,9 +222,7 @@ func (s *Set) addContest(x contest) {
 
 // doubtSource puts the whole source of x in doubt, because the list has no room for x.
 func (s *Set) doubtSource(x contest) {
-	src := s.At(x.source)
-	src.Trust.LostUntil = max(src.Trust.LostUntil, min(x.until, s.Clock+record.KeepEarlyEndFor))
-	s.makeDoubtFirm(src)
+	s.DoubtUntil(s.At(x.source), x.until)
 }
 
 // SettleContest removes the contest of e's source for e's address, because the source has sent a newer report.
@@ -330,3 +329,33 @@ func (c *contests) matching(matches func(duid []byte, e *binding.Entry) bool, co
 
 // ContestsAreScarce reports whether half of the room for contests is in use.
 func (s *Set) ContestsAreScarce() bool { return len(s.contests.list) >= MaxContests/2 }
+
+// FormerContest is a contest as a fact.
+type FormerContest struct {
+	Address record.Address
+	copies.Fact
+}
+
+// TakeContests removes all contests, and returns those that still run. A contest has no stamp and no lifetime, so they are made up.
+func (s *Set) TakeContests(servers *Servers) (all []FormerContest) {
+	for _, x := range s.contests.list {
+		if x.until <= s.Clock {
+			continue
+		}
+		began, l := min(cmp.Or(x.granted, x.noted), s.Clock), record.Lease4(x.duid, x.options)
+		f := copies.Fact{Server: servers.Named(x.source, []byte(x.agent)), Port: l.RelayAgentInfo, HasPort: len(l.RelayAgentInfo) > 0, At: began, Seen: x.noted,
+			Lease: copies.Lease{DUID: x.duid, Options: x.options, Stamp: 1, LastTransaction: began, Valid: uint32(min((x.until-began)/1000+1, binding.Time(binding.Infinity)))}}
+		if agents := s.At(x.source).Proof.agents; x.isDisplaced() && len(agents) > 0 {
+			f.Server, f.Passed = servers.Named(x.source, []byte(agents[0].Agent)), true
+			if f.Server.HasPartner {
+				f.End, f.Reason, f.EndAt = copies.Overwritten, binding.Reassigned, began
+			}
+		} else {
+			f.Origin, _ = servers.NewestOrigin(f.Server)
+			f.Held, f.Settled = true, x.stale
+		}
+		all = append(all, FormerContest{record.Address{Octets: [16]byte{x.address[0], x.address[1], x.address[2], x.address[3]}, Bits: record.IPv4Bits}, f})
+	}
+	s.contests = contests{}
+	return all
+}

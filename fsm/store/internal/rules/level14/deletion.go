@@ -1,4 +1,4 @@
-package rules
+package level14
 
 import (
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -29,9 +29,9 @@ func (r *Rules) noteDeletion(e *record.Entry, deleter *source.Agent) {
 
 // findDeleted returns the lease of a remembered deletion. If the lease has ended, or the server has it again, it forgets the deletion.
 func (r *Rules) findDeleted(a record.Address) (e record.Entry, found bool) {
-	stored, found := r.table.FindAddress(&a)
+	stored, found := r.Table.FindAddress(&a)
 	if e = stored.Entry; found && !e.Ended() {
-		if deleter := r.sources.At(e.Source).Agent(r.deletions[a].agent); deleter != nil && !r.hasClaim(deleter, &e) {
+		if deleter := r.Sources.At(e.Source).Agent(r.deletions[a].agent); deleter != nil && !r.hasClaim(deleter, &e) {
 			return e, true
 		}
 	}
@@ -39,14 +39,16 @@ func (r *Rules) findDeleted(a record.Address) (e record.Entry, found bool) {
 	return e, false
 }
 
-func (r *Rules) pruneDeletions() {
+// Tidy forgets some deletions that are over.
+func (r *Rules) Tidy(int) (more bool) {
 	left := deletionsPerTick
 	for a := range r.deletions { // the order is random, so each gets its turn
 		if left--; left < 0 {
-			return
+			break
 		}
 		r.findDeleted(a)
 	}
+	return false
 }
 
 // CountDeletions returns how many leases each agent's server has deleted, although another server of the source still has them. It leaves out
@@ -58,7 +60,7 @@ func (r *Rules) CountDeletions(src *source.Source) map[string]int {
 			continue
 		}
 		if e, found := r.findDeleted(a); found {
-			if owner := r.sources.RunningAgent(e.Source, e.Generation); owner != nil && owner.Complete > d.at+source.OnTheWay {
+			if owner := r.Sources.RunningAgent(e.Source, e.Generation); owner != nil && owner.Complete > d.at+source.OnTheWay {
 				counts[d.agent]++
 			}
 		}

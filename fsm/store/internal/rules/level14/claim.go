@@ -1,8 +1,9 @@
-package rules
+package level14
 
 import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/rules"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
@@ -15,7 +16,7 @@ import (
 // result is valid until the next call.
 func (r *Rules) mergeClaims(owner, loser *record.Entry, before record.Claim) record.Claim {
 	claims := r.claimsExcept(&before, owner, loser)
-	if x := loser.OwnerClaim(); r.sources.IsOtherServer(&x, owner) {
+	if x := loser.OwnerClaim(); r.Sources.IsOtherServer(&x, owner) {
 		claims.Add(x, owner.Source)
 		claims.Limit(record.MaxAgents)
 	}
@@ -27,7 +28,7 @@ func (r *Rules) mergeClaims(owner, loser *record.Entry, before record.Claim) rec
 func (r *Rules) claimsExcept(claims *record.Claim, a, b *record.Entry) record.Claim {
 	left := record.Claim{Further: r.further[:0]}
 	for x := range claims.All {
-		if r.sources.IsOtherServer(&x, a) && r.sources.IsOtherServer(&x, b) {
+		if r.Sources.IsOtherServer(&x, a) && r.Sources.IsOtherServer(&x, b) {
 			left.Add(x, a.Source)
 		}
 	}
@@ -40,10 +41,10 @@ func (r *Rules) noteLoser(stored *table.Stored, e *record.Entry, sameLease bool)
 	if old := &stored.Entry; sameLease && r.isOnlyPresumed(old) && old.Source == e.Source {
 		old.OtherClaims = r.claimsExcept(&old.OtherClaims, old, e).Clone()
 		old.Generation = e.Generation
-		r.table.Edit(stored.Key(), func(x *record.Entry) { x.Generation, x.OtherClaims = old.Generation, old.OtherClaims })
+		r.Table.Edit(stored.Key(), func(x *record.Entry) { x.Generation, x.OtherClaims = old.Generation, old.OtherClaims })
 	}
 	if sameLease && stored.Entry.Reprieve() == record.Presumed { // a server has it
-		r.table.Edit(stored.Key(), (*record.Entry).EndReprieve)
+		r.Table.Edit(stored.Key(), (*record.Entry).EndReprieve)
 	}
 	r.passToOtherHolder(stored.Key(), &stored.Entry, e)
 	claims := stored.Entry.OtherClaims
@@ -56,28 +57,28 @@ func (r *Rules) noteLoser(stored *table.Stored, e *record.Entry, sameLease bool)
 		}
 	}
 	if claims.Source != 0 || stored.Entry.OtherClaims.Source != 0 {
-		r.table.SetClaims(stored.Key(), claims)
+		r.Table.SetClaims(stored.Key(), claims)
 	}
 }
 
 // withdrawClaim removes a server's claim to an active lease, because that server has deleted its copy. old is the stored lease, and deletion is the
 // server's report. It returns true if the lease stays, because another server has it or may have it. Otherwise it changes nothing.
 func (r *Rules) withdrawClaim(by *source.Reporter, key record.EntryKey, old, deletion *record.Entry) (stays bool) {
-	deleter := r.sources.RunningAgent(deletion.Source, deletion.Generation)
+	deleter := r.Sources.RunningAgent(deletion.Source, deletion.Generation)
 	if deleter == nil {
 		return false
 	}
 	heir, isPresumed := r.findHeir(old, deleter, deletion.LastTransaction)
 	switch heir.Source {
 	case 0: // a resync repeats a deletion, and the server that got the lease then may be down now
-		owner := r.sources.RunningAgent(old.Source, old.Generation)
+		owner := r.Sources.RunningAgent(old.Source, old.Generation)
 		return owner != nil && owner.InMaintenance() && !r.hasClaim(deleter, old)
 	case old.Source: // no change for relays: the client uses the lifetime of its newest transaction
 		r.noteDeletion(old, deleter)
 		if own, isInherited := old.FindHeirClaim(); isInherited && own.Generation == heir.Generation {
 			heir = own // a resync repeats the deletion, and the heir still lacks this version
 		}
-		r.table.Edit(key, func(e *record.Entry) {
+		r.Table.Edit(key, func(e *record.Entry) {
 			e.Generation, e.Replaced = heir.Generation, true
 			e.OtherClaims = r.claimsExcept(&old.OtherClaims, e, deletion)
 			r.noteInherited(e, heir, isPresumed)
@@ -89,7 +90,7 @@ func (r *Rules) withdrawClaim(by *source.Reporter, key record.EntryKey, old, del
 		r.changeOwner(by, key, *old, &heir, true)
 	}
 	if r.Events != nil {
-		r.emitDeleted(by, key.DUID, old, &heir)
+		r.EmitDeleted(by, key.DUID, old, &heir)
 	}
 	return true
 }
@@ -98,18 +99,18 @@ func (r *Rules) withdrawClaim(by *source.Reporter, key record.EntryKey, old, del
 // none. isPresumed means that the new owner is only assumed to have the lease: the next look at that server decides.
 func (r *Rules) findHeir(e *record.Entry, deleter *source.Agent, dated binding.Time) (heir record.Claim, isPresumed bool) {
 	for x := range e.Claims {
-		if r.sources.Claimant(&x, e, deleter) != nil && !r.clientHasLeft(&x, e) {
+		if r.Sources.Claimant(&x, e, deleter) != nil && !r.ClientHasLeft(&x, e) {
 			return x, false
 		}
 	}
-	heir, looksSoon := r.sources.PresumePartner(e, deleter, dated)
-	return heir, looksSoon || r.sources.Grace > 0 // without a grace time no tick waits for a look, so an absent agent's next resync decides
+	heir, looksSoon := r.Sources.PresumePartner(e, deleter, dated)
+	return heir, looksSoon || r.Sources.Grace > 0 // without a grace time no tick waits for a look, so an absent agent's next resync decides
 }
 
 // hasClaim reports whether the server of an agent is among those that have reported the lease e.
 func (r *Rules) hasClaim(a *source.Agent, e *record.Entry) bool {
 	for x := range e.Claims {
-		if a.ReadsDataOf(r.sources.RunningAgent(x.Source, x.Generation)) {
+		if a.ReadsDataOf(r.Sources.RunningAgent(x.Source, x.Generation)) {
 			return true
 		}
 	}
@@ -119,18 +120,11 @@ func (r *Rules) hasClaim(a *source.Agent, e *record.Entry) bool {
 // hasCopy is hasClaim without the claims that a later resync has not repeated.
 func (r *Rules) hasCopy(a *source.Agent, e *record.Entry) bool {
 	for x := range e.Claims {
-		if a.ReadsDataOf(r.sources.RunningAgent(x.Source, x.Generation)) && !r.sources.HasDropped(&x, e) {
+		if a.ReadsDataOf(r.Sources.RunningAgent(x.Source, x.Generation)) && !r.Sources.HasDropped(&x, e) {
 			return true
 		}
 	}
 	return false
-}
-
-// clientHasLeft reports whether the client has moved from the source of the claim x to the source that owns the lease e. That is assumed if the
-// client renewed e after the last look at x's source, and x is from a different transaction.
-func (r *Rules) clientHasLeft(x *record.Claim, e *record.Entry) bool {
-	otherTransaction := max(x.Expiry()-e.Expiry(), e.Expiry()-x.Expiry()) > record.ExpiryRounding
-	return x.Source != e.Source && e.LastTransaction > r.sources.At(x.Source).ProvenUntil() && otherTransaction
 }
 
 // isOnlyPresumed reports whether the owner of a lease has never reported it. That owner must not keep a claim when another server reports the
@@ -142,27 +136,27 @@ func (r *Rules) isOnlyPresumed(e *record.Entry) bool {
 // timeForALook returns the time from the deletion of a presumed lease to its first check, and between two checks. So Entry.Until also says from
 // when on a look counts. A check must not need a look after its own time: looks arrive late, by seconds on slow disks.
 func (r *Rules) timeForALook(e *record.Entry) binding.Time {
-	return min(max(binding.Time(e.Valid)*1000/12, source.MarkAfter), recheckAfter)
+	return min(max(binding.Time(e.Valid)*1000/12, source.MarkAfter), rules.RecheckAfter)
 }
 
 // staysPresumed reports whether the presumed lease e (see record.Presumed) must still wait for its agent to look at the server, or may be missing
 // there only because of the server's clock. Without a grace time, no lease waits for a look.
 func (r *Rules) staysPresumed(e *record.Entry) bool {
-	a := r.sources.RunningAgent(e.Source, e.Generation)
-	if a == nil || r.sources.HasMissed(a, e) {
+	a := r.Sources.RunningAgent(e.Source, e.Generation)
+	if a == nil || r.Sources.HasMissed(a, e) {
 		return false
 	}
-	return a.Complete < e.Until-r.timeForALook(e) && r.sources.Grace > 0 || r.sources.At(e.Source).LostByClock(e.Generation, e.Stamp, e.Valid)
+	return a.Complete < e.Until-r.timeForALook(e) && r.Sources.Grace > 0 || r.Sources.At(e.Source).LostByClock(e.Generation, e.Stamp, e.Valid)
 }
 
 // keepPresumed keeps a presumed lease, and sets when a tick checks it again. Waiting for a resync would not be enough, because an agent makes none
 // after it has only lost its connection. Near its expiry the lease stops being presumed, so that the patrol can extend it.
 func (r *Rules) keepPresumed(key record.EntryKey, old *record.Entry) {
-	latest := extendFrom(old.Expiry(), old.Valid)
+	latest := rules.ExtendFrom(old.Expiry(), old.Valid)
 	latest += (old.Expiry() - latest) / 2 // that leaves the time for a round of the patrol
 	// After an outage, an agent that seems to be away may look in the next moment.
 	until, isNearExpiry := min(r.Clock+r.timeForALook(old), latest), r.Clock >= latest
-	r.table.Edit(key, func(e *record.Entry) {
+	r.Table.Edit(key, func(e *record.Entry) {
 		if e.Until = until; isNearExpiry {
 			e.EndReprieve()
 		}
@@ -172,18 +166,18 @@ func (r *Rules) keepPresumed(key record.EntryKey, old *record.Entry) {
 // outlivesEnd reports whether the reported lease e takes effect although a newer end is stored. It does if the end only means that another server
 // has deleted its own copy. An IPv4 lease also takes effect if there is little room left for contests.
 func (r *Rules) outlivesEnd(end, e *record.Entry, sameClient bool) bool {
-	a := r.sources.RunningAgent(e.Source, e.Generation)
+	a := r.Sources.RunningAgent(e.Source, e.Generation)
 	switch {
 	case a == nil || !end.Ended() || e.Expiry() <= r.Clock:
 		return false
-	case e.IPv4() && r.sources.ContestsAreScarce(): // a stale lease costs less than doubt about all
+	case e.IPv4() && r.Sources.ContestsAreScarce(): // a stale lease costs less than doubt about all
 		return true
 	case end.State != binding.Deleted || !sameClient:
 		return false
 	case e.IPv4() && record.ChangeTime(end.Change) <= a.Returned: // this server was in maintenance: most likely it was a release, and a contest is enough
 		return false
 	}
-	return r.sources.FindEnder(end, a) != nil
+	return r.Sources.FindEnder(end, a) != nil
 }
 
 // extendToClaim gives an IPv4 lease that has run out its Source.ClaimedLifetime. It reports whether the lease stays.
@@ -192,13 +186,13 @@ func (r *Rules) extendToClaim(key record.EntryKey, old record.Entry) bool {
 		return false
 	}
 	e := old
-	if e.Valid = r.sources.At(e.Source).ClaimedLifetime(&old, r.Clock); e.Valid == old.Valid {
+	if e.Valid = r.Sources.At(e.Source).ClaimedLifetime(&old, r.Clock); e.Valid == old.Valid {
 		return false
 	}
 	e.EndReprieve()
-	e.Change = r.table.NextChange(key.Place, r.Clock)
-	r.emitChange(nil, key.Place, key.DUID, &old, &e)
-	r.replaceVersion(key.Place, key.DUID, old, &e)
+	e.Change = r.Table.NextChange(key.Place, r.Clock)
+	r.EmitChange(nil, key.Place, key.DUID, &old, &e)
+	r.ReplaceVersion(key.Place, key.DUID, old, &e)
 	return true
 }
 
@@ -212,9 +206,9 @@ func (r *Rules) changeOwner(by *source.Reporter, key record.EntryKey, old record
 		e.Valid = uint32(max(x.Expiry()-e.LastTransaction, 1000) / 1000)
 		e.Preferred = min(e.Preferred, e.Valid)
 	}
-	e.Change = r.table.NextChange(key.Place, r.Clock)
-	r.emitChange(by, key.Place, key.DUID, &old, &e)
-	r.replaceVersion(key.Place, key.DUID, old, &e)
-	r.moveToItsLink(key) // the other source may have another link for it
-	r.movePrefixesWithAddress(key.DUID, &e)
+	e.Change = r.Table.NextChange(key.Place, r.Clock)
+	r.EmitChange(by, key.Place, key.DUID, &old, &e)
+	r.ReplaceVersion(key.Place, key.DUID, old, &e)
+	r.MoveToItsLink(key) // the other source may have another link for it
+	r.MovePrefixesWithAddress(key.DUID, &e)
 }

@@ -1,4 +1,4 @@
-package rules
+package level14
 
 import (
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
@@ -14,16 +14,16 @@ import (
 // findHolders returns the claim of a holder of the stored version other than the server that has sent the report, or the zero Claim. holds says
 // whether that server is a holder itself.
 func (r *Rules) findHolders(old, report *record.Entry) (other record.Claim, holds bool) {
-	owner, reporter := old.OwnerClaim(), r.sources.RunningAgent(report.Source, report.Generation)
+	owner, reporter := old.OwnerClaim(), r.Sources.RunningAgent(report.Source, report.Generation)
 	for x := range old.Claims {
 		if x.Source != old.Source || x.Expiry() != owner.Expiry() || x.Generation == old.Generation && old.IsInherited() {
 			continue
 		}
-		switch a := r.sources.RunningAgent(x.Source, x.Generation); {
+		switch a := r.Sources.RunningAgent(x.Source, x.Generation); {
 		case a == nil:
 		case a == reporter:
 			holds = true
-		case other.Source == 0 && !a.InMaintenance() && !r.sources.HasDropped(&x, old):
+		case other.Source == 0 && !a.InMaintenance() && !r.Sources.HasDropped(&x, old):
 			other = x
 		}
 	}
@@ -79,14 +79,14 @@ func (r *Rules) claimsAfterLoss(stored, e *record.Entry) record.Claim {
 
 // passToOtherHolder makes another holder the owner of the stored lease, if the losing report is the owner's own.
 func (r *Rules) passToOtherHolder(key record.EntryKey, stored, loser *record.Entry) {
-	owner := r.sources.RunningAgent(stored.Source, stored.Generation)
-	if owner == nil || owner != r.sources.RunningAgent(loser.Source, loser.Generation) {
+	owner := r.Sources.RunningAgent(stored.Source, stored.Generation)
+	if owner == nil || owner != r.Sources.RunningAgent(loser.Source, loser.Generation) {
 		return
 	}
 	if heir, _ := r.findHolders(stored, loser); heir.Source != 0 {
 		stored.Generation, stored.Replaced = heir.Generation, false
 		stored.OtherClaims = r.claimsExcept(&stored.OtherClaims, stored, loser).Clone()
-		r.table.Edit(key, func(e *record.Entry) {
+		r.Table.Edit(key, func(e *record.Entry) {
 			e.Generation, e.Replaced, e.OtherClaims = stored.Generation, false, stored.OtherClaims
 		})
 	}
@@ -100,6 +100,6 @@ func (r *Rules) disown(by *source.Reporter, stored *table.Stored) {
 	}
 	if heir, _ := r.findHolders(old, old); heir.Source == 0 { // otherwise noteLoser passes the lease on
 		old.Generation = by.SharedGenerationAfter(old.Generation)
-		r.table.Edit(stored.Key(), func(e *record.Entry) { e.Generation = old.Generation })
+		r.Table.Edit(stored.Key(), func(e *record.Entry) { e.Generation = old.Generation })
 	}
 }

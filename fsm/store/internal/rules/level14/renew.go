@@ -1,15 +1,16 @@
-package rules
+package level14
 
 import (
 	"bytes"
 
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/rules"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
 
 // renew applies a report of an address that the client already has on the same link. h is the stored lease.
-func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *record.Entry) outcome {
+func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *record.Entry) rules.Outcome {
 	place, old := h.Place(), h.Entry()
 	if r.hasOtherClientID(by, duid, &old, e) {
 		return r.resolveConflict(by, place, duid, e, &table.Stored{Place: place, DUID: duid, Entry: old.Clone()})
@@ -20,7 +21,7 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 	}
 	if !r.leaseWins(by, duid, &old, e, true) {
 		stored := table.Stored{Place: place, DUID: duid, Entry: old.Clone()}
-		if old.Source == e.Source && sameIA(&old, e) {
+		if old.Source == e.Source && rules.SameIA(&old, e) {
 			r.noteOlderVersion(by, h, &stored, e)
 		}
 		return r.ignoreOlderReport(by, e, &stored)
@@ -28,13 +29,13 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 	if old.Source != e.Source || by.IsOfOtherServer(&old) {
 		r.settleConflicts(e)
 		r.noteDispute(duid, &old, duid, e)
-		if e.IPv4() && r.sources.SettleDisplaced(duid, e) { // see endDisplaced
-			r.sources.SettleDeleted(e)
+		if e.IPv4() && r.Sources.SettleDisplaced(duid, e) { // see endDisplaced
+			r.Sources.SettleDeleted(e)
 		}
 	}
-	if !sameIA(&old, e) {
+	if !rules.SameIA(&old, e) {
 		r.changeIA(by, &table.Stored{Place: place, DUID: duid, Entry: old.Clone()}, e)
-		return changed
+		return rules.Changed
 	}
 	by.NoteRepeated(&old, e)
 	granted := e.Valid
@@ -48,17 +49,17 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 	sameData := old.Source == e.Source && bytes.Equal(old.Chain, e.Chain) && bytes.Equal(old.LinkName, e.LinkName) && bytes.Equal(old.Options, e.Options)
 	if sameData && r.hasSameTimes(by, &old, e) {
 		r.noteSentAgain(h, duid, &old, e)
-		return unchanged
+		return rules.Unchanged
 	}
-	e.Change = r.table.NextChange(place, r.Clock)
-	r.emitChange(by, place, duid, &old, e)
+	e.Change = r.Table.NextChange(place, r.Clock)
+	r.EmitChange(by, place, duid, &old, e)
 	if sameData && !old.Reprieved {
-		r.table.RenewInPlace(h, duid, &old, e)
+		r.Table.RenewInPlace(h, duid, &old, e)
 	} else {
 		e.OtherClaims = e.OtherClaims.Clone()
-		r.replaceVersion(place, duid, old.Clone(), e)
+		r.ReplaceVersion(place, duid, old.Clone(), e)
 	}
-	return changed
+	return rules.Changed
 }
 
 // hasSameTimes reports whether the report e only repeats the times of the stored lease. Relays need not be told of such a report.
@@ -75,9 +76,9 @@ func (r *Rules) noteSentAgain(h *table.Handle, duid []byte, old, e *record.Entry
 	if old.Generation == e.Generation && !old.Replaced {
 		return
 	}
-	r.emitSettled(duid, old)
-	r.table.SetGeneration(h, e.Generation)
-	r.table.ReplaceClaims(h, duid, old, e.OtherClaims)
+	r.EmitSettled(duid, old)
+	r.Table.SetGeneration(h, e.Generation)
+	r.Table.ReplaceClaims(h, duid, old, e.OtherClaims)
 }
 
 // noteOlderVersion handles a resync that lists an older version e of a stored lease, because the client has since renewed at another server. The
@@ -88,13 +89,13 @@ func (r *Rules) noteOlderVersion(by *source.Reporter, h *table.Handle, stored *t
 	if by.Resync == nil || by.Resync.All { // it was reported since a complete list began, so that does not end it
 		return
 	}
-	owner, hasClaims := old.OwnerClaim(), r.sources.RunningAgent(e.Source, e.Generation) != nil
-	comesBack := hasClaims && r.sources.HasDropped(&owner, old) // a missing lease may also do that between two resyncs
+	owner, hasClaims := old.OwnerClaim(), r.Sources.RunningAgent(e.Source, e.Generation) != nil
+	comesBack := hasClaims && r.Sources.HasDropped(&owner, old) // a missing lease may also do that between two resyncs
 	if !by.Resync.Open && !comesBack {
 		return
 	}
 	by.NoteRepeated(old, e)
-	if hasClaims && r.sources.IsOtherServer(&owner, e) {
+	if hasClaims && r.Sources.IsOtherServer(&owner, e) {
 		return // the other server keeps its claim
 	}
 	if heir, _ := r.findHolders(old, e); hasClaims && heir.Source != 0 {
@@ -104,9 +105,9 @@ func (r *Rules) noteOlderVersion(by *source.Reporter, h *table.Handle, stored *t
 		return
 	}
 	shared := by.SharedGenerationAfter(old.Generation)
-	r.table.SetGeneration(h, shared)
+	r.Table.SetGeneration(h, shared)
 	if old.Replaced { // this report does not confirm the stored version, so the mark stays
-		r.table.MarkReplaced(stored.Key())
+		r.Table.MarkReplaced(stored.Key())
 	}
 	if hasClaims {
 		old.Generation = shared // so noteLoser records the claim of this server
@@ -116,25 +117,9 @@ func (r *Rules) noteOlderVersion(by *source.Reporter, h *table.Handle, stored *t
 // changeIA gives an address to another identity association of the same client. For relays that is a new lease.
 func (r *Rules) changeIA(by *source.Reporter, stored *table.Stored, e *record.Entry) {
 	r.endReassigned(by, stored)
-	e.Change = r.table.NextChange(stored.Place, r.Clock)
-	r.table.Insert(stored.Place, stored.DUID, e)
-	r.emitBegin(stored.Place, stored.DUID, e)
-	r.movePrefixesWithAddress(stored.DUID, &stored.Entry)
-	r.movePrefixesWithAddress(stored.DUID, e)
-}
-
-// replaceVersion replaces the stored version of a lease by e. If e came through other relays, it also stores an end for the former relays.
-func (r *Rules) replaceVersion(place uint64, duid []byte, old record.Entry, e *record.Entry) {
-	r.Links.Acquire(record.LinkOf(place))
-	if o := old.Order(); bytes.Equal(old.Chain, e.Chain) {
-		r.table.Drop(place, duid, &o)
-	} else {
-		r.endMoved(place, duid, &old)
-	}
-	r.table.Insert(place, duid, e)
-	if len(old.Chain) == 0 || len(e.Chain) == 0 {
-		r.movePrefixesWithAddress(duid, &old)
-		r.movePrefixesWithAddress(duid, e)
-	}
-	r.Links.Release(record.LinkOf(place))
+	e.Change = r.Table.NextChange(stored.Place, r.Clock)
+	r.Table.Insert(stored.Place, stored.DUID, e)
+	r.EmitBegin(stored.Place, stored.DUID, e)
+	r.MovePrefixesWithAddress(stored.DUID, &stored.Entry)
+	r.MovePrefixesWithAddress(stored.DUID, e)
 }

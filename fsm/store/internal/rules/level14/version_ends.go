@@ -1,10 +1,11 @@
-package rules
+package level14
 
 import (
 	"bytes"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/rules"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 )
 
@@ -42,7 +43,7 @@ func (r *Rules) findEndOf(duid []byte, e, old *record.Entry, sameClient bool, be
 		return 0, 0, false
 	}
 	address, records := e.Address(), 0
-	r.table.EachRecord(duid, e.Kind, func(_ uint64, rec record.Record) bool {
+	r.Table.EachRecord(duid, e.Kind, func(_ uint64, rec record.Record) bool {
 		for end := range rec.All {
 			isEnd := end.State() != binding.Active && end.Holds(&address)
 			isNoOlder := int32(end.Stamp()-e.Stamp) >= 0 || end.LastTransaction() >= began
@@ -51,7 +52,7 @@ func (r *Rules) findEndOf(duid []byte, e, old *record.Entry, sameClient bool, be
 			}
 		}
 		records++
-		return !found && records < lookupCost // a client may have thousands of leases
+		return !found && records < rules.LookupCost // a client may have thousands of leases
 	})
 	return stamp, at, found
 }
@@ -59,7 +60,7 @@ func (r *Rules) findEndOf(duid []byte, e, old *record.Entry, sameClient bool, be
 // isAtFormerPort reports whether e is a late copy of a lease whose client has moved since, before the stored end. Such a copy must not outlive a
 // deletion, as other copies do.
 func (r *Rules) isAtFormerPort(duid []byte, end, e *record.Entry) bool {
-	if !end.Ended() || end.Source != e.Source || !sameIA(end, e) || !compareVersions(e, end).isOlder() {
+	if !end.Ended() || end.Source != e.Source || !rules.SameIA(end, e) || !compareVersions(e, end).isOlder() {
 		return false
 	}
 	_, _, hasMoved := r.findEndOf(duid, e, end, true, e.LastTransaction)
@@ -72,7 +73,7 @@ func (r *Rules) precedesDeletedLease(by *source.Reporter, duid []byte, end, e *r
 		return false
 	}
 	mayBeInUse := by.MayLackReportsBefore(end.LastTransaction)
-	if reporter := r.sources.RunningAgent(e.Source, e.Generation); reporter != nil && by.IsEndOfOwnAgent(end) {
+	if reporter := r.Sources.RunningAgent(e.Source, e.Generation); reporter != nil && by.IsEndOfOwnAgent(end) {
 		mayBeInUse = by.AwaitsPartnerOf(reporter, end.LastTransaction)
 	}
 	stamp, _, hasEnded := r.findEndOf(duid, e, end, false, e.LastTransaction)
@@ -83,7 +84,7 @@ func (r *Rules) precedesDeletedLease(by *source.Reporter, duid []byte, end, e *r
 // No backup of the reporter's server has that lease. So it has fetched it, after its own had ended. If its own has gone missing before, that
 // client may still use the address.
 func (r *Rules) isFetchedLoser(by *source.Reporter, duid []byte, old, e *record.Entry) bool {
-	reporter := r.sources.RunningAgent(e.Source, e.Generation)
+	reporter := r.Sources.RunningAgent(e.Source, e.Generation)
 	if reporter == nil || !reporter.HasBeenApartSince(e.LastTransaction) || e.Expiry() <= r.Clock {
 		return false
 	}
@@ -102,7 +103,7 @@ func (r *Rules) outlivesWinner(by *source.Reporter, duid []byte, end, e *record.
 	if e.IPv4() || e.Expiry() <= r.Clock || end.Inferred || !by.HasPartner() || !by.IsEndOfOtherAgent(end) || r.wasGivenBack(duid, e) {
 		return false
 	}
-	if reporter := r.sources.RunningAgent(e.Source, e.Generation); reporter != nil && reporter.HasBeenApartSince(e.LastTransaction) && r.isUnheardOf(by, duid, e) {
+	if reporter := r.Sources.RunningAgent(e.Source, e.Generation); reporter != nil && reporter.HasBeenApartSince(e.LastTransaction) && r.isUnheardOf(by, duid, e) {
 		return true // it has lost when it came, so the store has no end of it
 	}
 	return r.hasStoredEnd(duid, e, func(lost record.Packed) bool {
@@ -120,7 +121,7 @@ func (r *Rules) isGivenBackCopy(duid []byte, old, e *record.Entry) bool {
 }
 
 // mayBeRelease reports whether a server has released or deleted the lease of a stored end. A deleted lease can stay until its address goes to
-// the next client: see storeInferredEnd.
+// the next client: see StoreInferredEnd.
 func mayBeRelease(end record.Packed) bool {
 	return isReportedEnd(end) || end.State() == binding.Reassigned && end.Ender() == source.UnknownServer
 }
@@ -128,7 +129,7 @@ func mayBeRelease(end record.Packed) bool {
 // followsOwnDeletion reports whether the running lease e comes from a server that has deleted or lost the stored lease. That stays only because
 // the partner has it, or is presumed to have it.
 func (r *Rules) followsOwnDeletion(old, e *record.Entry) bool {
-	reporter := r.sources.RunningAgent(e.Source, e.Generation)
+	reporter := r.Sources.RunningAgent(e.Source, e.Generation)
 	return (old.Replaced || r.isOnlyPresumed(old)) && e.Expiry() > r.Clock && reporter != nil && !r.hasClaim(reporter, old)
 }
 
@@ -171,7 +172,7 @@ func (r *Rules) endWinsByOrder(by *source.Reporter, old *record.Entry) bool {
 	if holds || other.Source != 0 {
 		return holds
 	}
-	reporter := r.sources.RunningAgent(by.Number, by.Generation)
+	reporter := r.Sources.RunningAgent(by.Number, by.Generation)
 	return reporter != nil && r.hasClaim(reporter, old)
 }
 

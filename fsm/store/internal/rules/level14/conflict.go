@@ -1,10 +1,11 @@
-package rules
+package level14
 
 import (
 	"bytes"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/rules"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
@@ -13,7 +14,7 @@ import (
 
 // resolveConflict decides between the reported lease e and the stored entry of its address. That entry is an end, another client's lease, or
 // the same lease on another link.
-func (r *Rules) resolveConflict(by *source.Reporter, place uint64, duid []byte, e *record.Entry, stored *table.Stored) outcome {
+func (r *Rules) resolveConflict(by *source.Reporter, place uint64, duid []byte, e *record.Entry, stored *table.Stored) rules.Outcome {
 	old, sameClient := &stored.Entry, r.isSameClient(by, stored, duid, e)
 	if old.Ended() && !old.Inferred { // it has the time of the end, not of a transaction
 		r.inferStamp(e, 0, 0)
@@ -23,13 +24,13 @@ func (r *Rules) resolveConflict(by *source.Reporter, place uint64, duid []byte, 
 	} else {
 		r.inferStamp(e, old.LastTransaction, old.Stamp)
 	}
-	sameLease := !old.Ended() && sameClient && sameIA(old, e)
+	sameLease := !old.Ended() && sameClient && rules.SameIA(old, e)
 	switch wins := r.takesEffect(by, duid, e, stored); {
 	case !wins && sameLease:
 		return r.ignoreOldLink(by, e, stored)
 	case !wins:
 		r.ignoreLoser(by, duid, e, stored)
-		return ignored
+		return rules.Ignored
 	case old.Ended():
 		r.noteDisplaced(by, stored, duid, e)
 		r.beginLease(by, place, duid, e, nil)
@@ -43,10 +44,10 @@ func (r *Rules) resolveConflict(by *source.Reporter, place uint64, duid []byte, 
 		if isFetched {
 			r.noteFormerWinner(stored, duid, e)
 		}
-		r.sources.KeepClaimsAsContests(stored.DUID, old, e)
+		r.Sources.KeepClaimsAsContests(stored.DUID, old, e)
 		r.beginLease(by, place, duid, e, stored)
 	}
-	return changed
+	return rules.Changed
 }
 
 // isSameClient reports whether the report e of the client duid names the client of the stored entry.
@@ -61,8 +62,8 @@ func (r *Rules) hasOtherClientID(by *source.Reporter, duid []byte, old, e *recor
 
 // noteEndedLease handles the report e of a lease whose end is stored. Either its server has missed that end, or it has gone back to older data.
 func (r *Rules) noteEndedLease(by *source.Reporter, end, e *record.Entry) {
-	r.sources.NoteUndoneEnd(by, end, e)
-	if deleter := r.sources.FindEnder(end, r.sources.RunningAgent(e.Source, e.Generation)); deleter != nil && end.State == binding.Deleted {
+	r.Sources.NoteUndoneEnd(by, end, e)
+	if deleter := r.Sources.FindEnder(end, r.Sources.RunningAgent(e.Source, e.Generation)); deleter != nil && end.State == binding.Deleted {
 		r.noteDeletion(e, deleter)
 	}
 }
@@ -80,10 +81,10 @@ func (r *Rules) takesEffect(by *source.Reporter, duid []byte, e *record.Entry, s
 }
 
 // ignoreOldLink handles an outdated report, which names a link that the client has left.
-func (r *Rules) ignoreOldLink(by *source.Reporter, e *record.Entry, stored *table.Stored) outcome {
+func (r *Rules) ignoreOldLink(by *source.Reporter, e *record.Entry, stored *table.Stored) rules.Outcome {
 	if stored.Entry.Source == e.Source {
 		var h table.Handle
-		if a := e.Address(); r.table.FindActive(&h, table.Hint{}, stored.Place, stored.DUID, &a) {
+		if a := e.Address(); r.Table.FindActive(&h, table.Hint{}, stored.Place, stored.DUID, &a) {
 			r.noteOlderVersion(by, &h, stored, e)
 		}
 	}
@@ -91,24 +92,24 @@ func (r *Rules) ignoreOldLink(by *source.Reporter, e *record.Entry, stored *tabl
 }
 
 // ignoreOlderReport handles a report that has lost against an active lease of the same client. It may still bring option 82.
-func (r *Rules) ignoreOlderReport(by *source.Reporter, e *record.Entry, stored *table.Stored) outcome {
+func (r *Rules) ignoreOlderReport(by *source.Reporter, e *record.Entry, stored *table.Stored) rules.Outcome {
 	r.noteDispute(stored.DUID, e, stored.DUID, &stored.Entry)
-	r.sources.SettleContest(e) // its server no longer has another client's lease
+	r.Sources.SettleContest(e) // its server no longer has another client's lease
 	r.disown(by, stored)
-	r.noteLoser(stored, e, sameIA(&stored.Entry, e))
+	r.noteLoser(stored, e, rules.SameIA(&stored.Entry, e))
 	if e.IPv4() {
 		return r.supplyOption82(by, stored, e)
 	}
-	return ignored
+	return rules.Ignored
 }
 
 // ignoreLoser handles a reported lease that has lost against an end or another lease. The lease is not stored. But its client may still use it, so
 // it may be recorded as a dispute and as a contest.
 func (r *Rules) ignoreLoser(by *source.Reporter, duid []byte, e *record.Entry, stored *table.Stored) {
 	r.noteDispute(duid, e, stored.DUID, &stored.Entry)
-	r.sources.KeepClaimsAsContests(duid, e, nil)
+	r.Sources.KeepClaimsAsContests(duid, e, nil)
 	if r.hasLostInSplit(by, stored, duid, e) && r.isUnheardOf(by, duid, e) {
-		r.sources.NoteDisplaced(duid, e)
+		r.Sources.NoteDisplaced(duid, e)
 	}
 	if !stored.Entry.Ended() {
 		r.keepAsLost(by, duid, e, stored)
@@ -124,12 +125,12 @@ func (r *Rules) keepAsLost(by *source.Reporter, duid []byte, e *record.Entry, st
 	if !old.Replaced || !by.IsStillListing() || !compareVersions(e, old).isOlder() {
 		return
 	}
-	if old.Source != e.Source || r.sources.RunningAgent(old.Source, old.Generation) == nil {
+	if old.Source != e.Source || r.Sources.RunningAgent(old.Source, old.Generation) == nil {
 		return
 	}
 	if _, _, hasEnded := r.findEndOf(duid, e, old, false, e.LastTransaction); hasEnded && !old.IsInherited() {
 		old.Replaced = false
-		r.table.Edit(stored.Key(), func(x *record.Entry) { x.Replaced = false })
+		r.Table.Edit(stored.Key(), func(x *record.Entry) { x.Replaced = false })
 	}
 }
 
@@ -138,14 +139,14 @@ func (r *Rules) moveReportedLease(by *source.Reporter, place uint64, e *record.E
 	old, duid := &stored.Entry, stored.DUID
 	by.NoteRepeated(old, e)
 	e.OtherClaims = r.claimsAfterWin(e, old)
-	r.endMoved(stored.Place, duid, old)
+	r.EndMoved(stored.Place, duid, old)
 	r.noteOverruled(by, stored, duid, e)
 	r.settleConflicts(e)
-	e.Change = r.table.NextChange(place, r.Clock)
-	r.emitChange(by, place, duid, old, e)
-	r.table.Insert(place, duid, e)
-	r.movePrefixesWithAddress(duid, old)
-	r.movePrefixesWithAddress(duid, e)
+	e.Change = r.Table.NextChange(place, r.Clock)
+	r.EmitChange(by, place, duid, old, e)
+	r.Table.Insert(place, duid, e)
+	r.MovePrefixesWithAddress(duid, old)
+	r.MovePrefixesWithAddress(duid, e)
 }
 
 // noteOverruled records a dispute if the report e has replaced a lease that another server still has.
@@ -159,7 +160,7 @@ func (r *Rules) noteOverruled(by *source.Reporter, stored *table.Stored, duid []
 // leaseWins reports whether the lease e, reported for the client duid, wins against the stored entry. Pass sameDUID as true if both are of one client.
 func (r *Rules) leaseWins(by *source.Reporter, duid []byte, old, e *record.Entry, sameDUID bool) bool {
 	if old.Source == e.Source {
-		return r.versionWins(by, duid, old, e, sameDUID && sameIA(old, e))
+		return r.versionWins(by, duid, old, e, sameDUID && rules.SameIA(old, e))
 	}
 	repeated := sameDUID && sameTransaction(old, e)
 	at := e.LastTransaction
@@ -174,7 +175,7 @@ func isCopyOf(e, old *record.Entry) bool {
 	if old.Source == e.Source || old.Ended() {
 		return false
 	}
-	return sameLifetimes(old, e) && isNear(e.LastTransaction, old.LastTransaction, record.ClockSlack) && bytes.Equal(old.Chain, e.Chain)
+	return sameLifetimes(old, e) && rules.IsNear(e.LastTransaction, old.LastTransaction, record.ClockSlack) && bytes.Equal(old.Chain, e.Chain)
 }
 
 // reportWins reports whether a reported lease or end replaces the stored entry. The argument "at" is the time in the report. This function collects
@@ -188,14 +189,14 @@ func (r *Rules) reportWins(n binding.News, by *source.Reporter, old *record.Entr
 	n.Age = binding.CompareAge(at, stored)
 	n.Ended = old.Ended()
 	n.Swept = old.State == binding.Swept
-	n.Higher = by.Name > r.sources.At(old.Source).Name
+	n.Higher = by.Name > r.Sources.At(old.Source).Name
 	isOlderExpiry := n.Expiry && by.IsOfPair() && !old.Ended() && at < old.Expiry()-record.HalfSecond // the partner has renewed it
 	if n.SameSource && isOlderExpiry {
 		return false
 	}
 	if n.SameSource && by.IsOfOtherServer(old) {
 		n.SameSource, n.Higher = false, true
-		if repeated || isNear(at, stored, record.HalfSecond) {
+		if repeated || rules.IsNear(at, stored, record.HalfSecond) {
 			n.Age = binding.Equal
 		}
 	}
@@ -208,15 +209,9 @@ func (r *Rules) stillRuns(old, e *record.Entry) bool {
 	return old.Source == e.Source && old.State == binding.Expired && old.Until == 0 && e.Expiry() > r.Clock
 }
 
-// sameIA reports whether two entries belong to the same identity association of a client.
-func sameIA(x, y *record.Entry) bool { return x.Kind == y.Kind && x.IAID == y.IAID }
-
 // sameTransaction reports whether two entries of a client have the same identity association and the same known stamp.
 func sameTransaction(x, y *record.Entry) bool {
-	return x.Stamp == y.Stamp && x.Stamp != 0 && sameIA(x, y)
+	return x.Stamp == y.Stamp && x.Stamp != 0 && rules.SameIA(x, y)
 }
 
 func sameLifetimes(x, y *record.Entry) bool { return x.Preferred == y.Preferred && x.Valid == y.Valid }
-
-// isNear reports whether two times differ by less than slack.
-func isNear(x, y, slack binding.Time) bool { return -slack < x-y && x-y < slack }

@@ -1,4 +1,4 @@
-package rules
+package level14
 
 import (
 	"bytes"
@@ -128,10 +128,10 @@ func (r *Rules) hasJustHappened(by *source.Reporter, old, e *record.Entry, sameC
 	}
 	var latest, own binding.Time
 	for x := range old.OtherClaims.All {
-		if x.Source != e.Source || r.sources.HasDropped(&x, old) {
+		if x.Source != e.Source || r.Sources.HasDropped(&x, old) {
 			continue
 		}
-		if latest = max(latest, x.Expiry()); !r.sources.IsOtherServer(&x, e) {
+		if latest = max(latest, x.Expiry()); !r.Sources.IsOtherServer(&x, e) {
 			own = x.Expiry()
 		}
 	}
@@ -228,12 +228,12 @@ func (r *Rules) winsAgainstHolder(by *source.Reporter, old, e *record.Entry, hol
 	case !by.IsStillListing():
 		return true
 	}
-	return r.sources.RunningAgent(holder.Source, holder.Generation).ReadsDataOf(r.sources.RunningAgent(e.Source, e.Generation))
+	return r.Sources.RunningAgent(holder.Source, holder.Generation).ReadsDataOf(r.Sources.RunningAgent(e.Source, e.Generation))
 }
 
 // isAbandoned reports whether the agent of a holder has seen that the client has not even rebound the IPv6 lease old.
 func (r *Rules) isAbandoned(old *record.Entry, holder record.Claim) bool {
-	return !old.IPv4() && r.sources.RunningAgent(holder.Source, holder.Generation).Complete > proof.ReboundBy(old.LastTransaction, old.Valid)
+	return !old.IPv4() && r.Sources.RunningAgent(holder.Source, holder.Generation).Complete > proof.ReboundBy(old.LastTransaction, old.Valid)
 }
 
 // isSameVersion reports whether e, a report of the same client, has the version of the stored entry, and that is active.

@@ -1,8 +1,9 @@
-package rules
+package level14
 
 import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/rules"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 )
 
@@ -33,7 +34,7 @@ func followsLeaseWithoutAge(by *source.Reporter, old, e *record.Entry) bool {
 
 // hasTrueStamp reports whether the stamp and the age of a lease give the same time by the cluster's clock.
 func hasTrueStamp(e *record.Entry) bool {
-	return isNear(binding.Time(e.Stamp)*1000, e.LastTransaction, record.AgeSlack)
+	return rules.IsNear(binding.Time(e.Stamp)*1000, e.LastTransaction, record.AgeSlack)
 }
 
 // isReadBehind reports whether the age of a lease comes from a clock that is behind.
@@ -91,7 +92,7 @@ func (r *Rules) trustsStamp(e *record.Entry, holds bool) bool {
 // isUnclaimed reports whether no server has claimed the stored lease with the expiry of the report e.
 func isUnclaimed(old, e *record.Entry) bool {
 	for x := range old.Claims {
-		if isNear(x.Expiry(), e.Expiry(), record.AgeSlack) {
+		if rules.IsNear(x.Expiry(), e.Expiry(), record.AgeSlack) {
 			return false
 		}
 	}

@@ -1,10 +1,11 @@
-package rules
+package level14
 
 import (
 	"bytes"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/rules"
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
@@ -41,26 +42,26 @@ func hasOwnOption82(e *record.Entry) bool {
 
 // supplyOption82 copies option 82 from the report e to the stored lease k, if k has none or an older one. e reports the same lease, but has lost
 // against k, so its other fields are not used.
-func (r *Rules) supplyOption82(by *source.Reporter, k *table.Stored, e *record.Entry) outcome {
+func (r *Rules) supplyOption82(by *source.Reporter, k *table.Stored, e *record.Entry) rules.Outcome {
 	at := k.Key()
-	old, ok := r.table.Get(at) // its claims may have changed
+	old, ok := r.Table.Get(at) // its claims may have changed
 	l, info := record.Lease4(k.DUID, old.Options), record.Lease4(nil, e.Options).RelayAgentInfo
 	switch {
 	case !ok || len(info) == 0 || e.HasOlderOption82() || !e.LastsUntil(old.LastTransaction):
-		return ignored
+		return rules.Ignored
 	case len(l.RelayAgentInfo) > 0 && (!old.HasOlderOption82() || e.Option82Time() < old.Option82Time()):
-		return ignored
+		return rules.Ignored
 	case bytes.Equal(info, l.RelayAgentInfo):
-		r.table.Edit(at, func(x *record.Entry) { x.Preferred = e.Option82Time() })
-		return ignored
+		r.Table.Edit(at, func(x *record.Entry) { x.Preferred = e.Option82Time() })
+		return rules.Ignored
 	}
 	next := old
 	l.RelayAgentInfo = info
-	next.Options, next.Preferred, next.Change = l.AppendOptions(nil), e.Option82Time(), r.table.NextChange(k.Place, r.Clock)
-	if wasListedWithoutAge(by, &old) && isNear(old.LastTransaction, r.Clock, record.AgeSlack) {
+	next.Options, next.Preferred, next.Change = l.AppendOptions(nil), e.Option82Time(), r.Table.NextChange(k.Place, r.Clock)
+	if wasListedWithoutAge(by, &old) && rules.IsNear(old.LastTransaction, r.Clock, record.AgeSlack) {
 		next.LastTransaction = record.ChangeTime(next.Change) // it still has no age
 	}
-	r.emitChange(by, k.Place, k.DUID, &old, &next)
-	r.replaceVersion(k.Place, k.DUID, old, &next)
-	return changed
+	r.EmitChange(by, k.Place, k.DUID, &old, &next)
+	r.ReplaceVersion(k.Place, k.DUID, old, &next)
+	return rules.Changed
 }

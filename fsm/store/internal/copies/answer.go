@@ -1,0 +1,210 @@
+package copies
+
+import (
+	"bytes"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+)
+
+// Answer is the lease of an address. Its facts are of one client, and are often the same. All are nil if the address has no lease.
+type Answer struct {
+	Owner   *Fact // its server speaks for the lease
+	Version *Fact // it has the client's last transaction
+	Port    *Fact // nil if no server knows the port
+}
+
+// Derive returns the lease of the address, and sets the Verdict of each fact. It depends on the facts, their servers and the time, and not on
+// the order in which the servers have reported.
+func (all Facts) Derive(ipv4 bool, now Time) (a Answer) {
+	for i := range all {
+		all[i].Use, all[i].Settled = all.useOf(&all[i], now)
+	}
+	first, use := all.chooseClient()
+	if first != nil && (use != Maybe || !ipv4) { // DHCPv4 can be silent, and DHCPv6 cannot
+		a = all.chooseLease(first)
+	}
+	for i := range all {
+		x := &all[i]
+		kind := all.conflictOf(x, first, &a, now)
+		if x.IsNewConflict = kind != x.Conflict && kind != 0; kind != x.Conflict {
+			x.Conflict, x.Since = kind, now
+		}
+		x.IsAnswer = x == a.Owner
+		isAnswered := a.Owner != nil && x.IsOfClient(a.Owner)
+		x.Withheld = ipv4 && !isAnswered && x.Expiry() > now && (x.Use >= Maybe || all.isStillThere(x))
+	}
+	return a
+}
+
+// isStillThere reports whether a server that counts has the lease x. It may confirm that lease to its client without writing it.
+func (all Facts) isStillThere(x *Fact) bool {
+	return x.Held && x.Server.counts() && !all.has(func(y *Fact) bool { return shareDatabase(y, x) && covers(y, x) })
+}
+
+// UseOfClient returns the highest Use among the facts of the client of x.
+func (all Facts) UseOfClient(x *Fact) (use Use) {
+	for i := range all {
+		if y := &all[i]; y.Use > use && y.IsOfClient(x) {
+			use = y.Use
+		}
+	}
+	return use
+}
+
+// chooseClient returns a fact of the first client, or nil if all are gone.
+func (all Facts) chooseClient() (first *Fact, best Use) {
+	for i := range all {
+		x := &all[i]
+		use := all.UseOfClient(x)
+		if !x.HasLease() || use == Gone || use < best {
+			continue
+		}
+		if use > best || all.follows(x, first) {
+			first, best = x, use
+		}
+	}
+	return first, best
+}
+
+// chooseLease puts the lease of a client together.
+func (all Facts) chooseLease(client *Fact) (a Answer) {
+	for i := range all {
+		if x := &all[i]; x.Use != Gone && x.IsOfClient(client) && (a.Owner == nil || x.speaksBefore(a.Owner)) {
+			a.Owner = x
+		}
+	}
+	a.Version = a.Owner
+	for i := range all {
+		x := &all[i]
+		isOnlyDeleted := x.End != Released && !x.Renewed && x.Server.Source == a.Owner.Server.Source // a deletion does not undo a move or a renewal
+		hasLapsed := x.Use == RanOut && x.Expiry() < a.Owner.At
+		stillApplies := x.Use != Gone || (x.End == NoEnd && x.Renewed) || isOnlyDeleted
+		if !x.HasLease() || !stillApplies || hasLapsed || !x.IsOfClient(a.Owner) {
+			continue
+		}
+		if !x.Renewed && x.isNewer(a.Version) {
+			a.Version = x
+		}
+		if x.HasPort && (a.Port == nil || all.follows(x, a.Port)) {
+			a.Port = x
+		}
+	}
+	return a
+}
+
+// isNewer reports whether x is a later transaction than y, or the same with a later end.
+func (x *Fact) isNewer(y *Fact) bool {
+	isOneSource, later := x.Server.Source == y.Server.Source, x.stampAfter(y)
+	mayBeCopy := later == 0 || (isOneSource && max(later, -later) == 1)
+	switch {
+	case mayBeCopy && (later == 0 || distance(x.Expiry(), y.Expiry()) > rounding):
+		return x.Expiry()-rounding > y.Expiry()
+	case isOneSource && distance(x.At, y.At) < rounding:
+		return later > 0
+	}
+	return x.At > y.At
+}
+
+// speaksBefore reports whether the server of x, and not that of y, owns the lease of their client.
+func (x *Fact) speaksBefore(y *Fact) bool {
+	switch {
+	case x.Use != y.Use:
+		return x.Use > y.Use
+	case x.isNewer(y), y.isNewer(x):
+		return x.isNewer(y)
+	case x.Server.Source != y.Server.Source:
+		return x.Server.SourceName > y.Server.SourceName
+	case x.Held != y.Held:
+		return x.Held
+	}
+	return x.Seen >= y.Seen
+}
+
+// follows reports whether the lease x comes after y: by the order of a server, or else by time.
+func (all Facts) follows(x, y *Fact) bool {
+	xPassed, yPassed := all.isPassed(x), all.isPassed(y)
+	switch {
+	case xPassed != yPassed:
+		return yPassed
+	case x.At != y.At:
+		return x.At > y.At
+	case x.Server.Source != y.Server.Source:
+		return x.Server.SourceName > y.Server.SourceName
+	case !bytes.Equal(x.DUID, y.DUID):
+		return bytes.Compare(x.DUID, y.DUID) > 0
+	}
+	return bytes.Compare(x.Port, y.Port) > 0
+}
+
+// isPassed reports whether some server has had x or a renewal of it, and then a later lease.
+func (all Facts) isPassed(x *Fact) bool {
+	return all.has(func(y *Fact) bool {
+		if !y.Passed || !y.HasLease() || !y.IsOfClient(x) {
+			return false
+		}
+		mayBeSamePort := !x.HasPort || !y.HasPort || x.isAtPortOf(y)
+		return mayBeSamePort && (x.IsCopyOf(y) || (x.stampAfter(y) < 0 && x.At <= y.At))
+	})
+}
+
+// conflictOf returns how x disagrees with the answer; 0 if it does not. first is a fact of the first client, even if DHCPv4 is silent.
+func (all Facts) conflictOf(x, first *Fact, a *Answer, now Time) binding.ConflictKind {
+	if !x.HasLease() || x.Expiry() <= now {
+		return 0
+	}
+	isEndedElsewhere := func(y *Fact) bool { return y.Server.Source != x.Server.Source && covers(y, x) }
+	// A copy that is only outdated waits for its agent, and the end of a working pair for its second report.
+	isEndInDoubt := x.Use == Maybe && x.End != NoEnd && (!x.WasTogether() || x.Server.allLookedSince(x.Seen))
+	switch {
+	case x.Use == Gone:
+		if x.Held && all.UseOfClient(x) == Gone && all.has(isEndedElsewhere) {
+			return binding.EndedKind
+		}
+	case !x.IsOfClient(first):
+		if x.Use == InUse || isEndInDoubt {
+			return binding.ClientKind
+		}
+	case a.Owner == nil:
+		if isEndInDoubt && x.End == Overwritten {
+			return binding.ClientKind
+		}
+	case x.Held && x.Server.Source != a.Owner.Server.Source && x.Expiry()-record.ClockSlack > a.Version.Expiry():
+		return binding.LifetimeKind
+	}
+	return 0
+}
+
+// StandsForConflict reports whether x is the last of the facts that have its client and its conflict. Operators are told of that one.
+func (all Facts) StandsForConflict(x *Fact) bool {
+	for i := len(all) - 1; &all[i] != x; i-- {
+		if y := &all[i]; y.Conflict == x.Conflict && y.Server.Source == x.Server.Source && y.IsOfClient(x) {
+			return false
+		}
+	}
+	return true
+}
+
+// Opponent returns the fact against which x has lost: the answer, or else the newest that contradicts it, or else x itself.
+func (all Facts) Opponent(x *Fact) *Fact {
+	found := x
+	for i := range all {
+		y := &all[i]
+		if y.IsAnswer {
+			return y
+		}
+		contradicts := y != x && (covers(y, x) || !y.IsOfClient(x))
+		if contradicts && (found == x || y.Seen >= found.Seen) {
+			found = y
+		}
+	}
+	return found
+}
+
+// LastSeen returns when the cluster last got one of the facts.
+func (all Facts) LastSeen() (t Time) {
+	for i := range all {
+		t = max(t, all[i].Seen)
+	}
+	return t
+}

@@ -1,0 +1,142 @@
+package copies
+
+import "github.com/leasehold/leasehold/fsm/store/internal/record"
+
+// Use says whether a client may still use a lease.
+type Use uint8
+
+// The values of Use. A client has the highest of its facts.
+const (
+	Gone   Use = iota
+	RanOut     // no server can have renewed it. It is the answer only until the store ends it
+	Maybe
+	InUse
+)
+
+// useOf applies the rows of DESIGN.md to x. The first that matches decides. isSettled says that no later news about servers can change Gone.
+func (all Facts) useOf(x *Fact, now Time) (use Use, isSettled bool) {
+	if !x.HasLease() || x.Settled || (x.Renewed && !x.Held) {
+		return Gone, x.Settled
+	}
+	var isEnded, isOutdated, isExplained bool
+	for i := range all {
+		y := &all[i]
+		if !covers(y, x) {
+			isOutdated = isOutdated || hasOvertaken(y, x)
+			continue
+		}
+		isEnded = isEnded || needsNoPartner(y, x)
+		isOutdated = isOutdated || outdates(y, x)
+		if all.isConfirmed(y, x) || all.isTrueDeletion(y, x, now) {
+			isExplained = true
+			isSettled = isSettled || y.wasAlone(0) || y.Server.allLookedSince(y.Seen)
+		}
+	}
+	switch {
+	case isEnded:
+		return Gone, true
+	case (x.Held || x.End == NoEnd) && !isOutdated:
+		use = InUse
+	case isExplained:
+		return Gone, isSettled
+	default:
+		use = Maybe
+	}
+	if x.Expiry() <= min(now, x.Server.Complete) {
+		return RanOut, false
+	}
+	return use, false
+}
+
+// covers reports whether y has an end that covers the lease x. An end is of a client: it also covers the renewals that its agent never saw.
+func covers(y, x *Fact) bool {
+	switch {
+	case y.End == NoEnd:
+		return false
+	case y == x:
+		return true
+	case !y.IsOfClient(x), y.Server == x.Server && (y.Renewed || !y.HasLease()):
+		return false
+	case !y.HasLease():
+		return x.At <= y.EndAt || (y.Stamp != 0 && x.Stamp == y.Stamp)
+	case x.IsCopyOf(y):
+		return true
+	case x.Server.Source != y.Server.Source || x.stampAfter(y) < 0: // the stamps of two sources are by two clocks
+		return x.At <= y.EndAt
+	}
+	return x.At < y.EndAt-rounding && Time(x.stampAfter(y))*1000 < y.EndAt-y.At-rounding
+}
+
+// needsNoPartner reports whether the end y needs no partner to confirm it (row 2).
+func needsNoPartner(y, x *Fact) bool {
+	s := y.Server
+	switch {
+	case y.End == Released:
+		return true
+	case y.mayBeAtPartner() || s.Source != x.Server.Source:
+		return false
+	case s == x.Server:
+		return !x.Held
+	}
+	return outdates(y, x) || (shareDatabase(y, x) && !y.isInferred())
+}
+
+// shareDatabase reports whether two agents have read y and x in one database.
+func shareDatabase(y, x *Fact) bool {
+	return y.Server != x.Server && y.Server.Database != 0 && y.Server.Database == x.Server.Database && y.Memory == x.Memory
+}
+
+// outdates reports whether the end y comes from a partner, and the server of x cannot confirm its copy: it is in maintenance, or lacks it.
+func outdates(y, x *Fact) bool {
+	switch {
+	case y.Server == x.Server:
+		return false
+	case x.Server.Maintenance != 0:
+		return y.Seen >= x.Server.Maintenance
+	}
+	return !x.Held && (x.Unseen || !x.Server.Runs)
+}
+
+// hasOvertaken reports whether a working pair has given the address to the client of y, and the agent of the copy x has not looked since.
+func hasOvertaken(y, x *Fact) bool {
+	isPartner := y.Server != x.Server && y.Server.Source == x.Server.Source && x.Server.counts()
+	isLater := y.HasLease() && y.stampAfter(x) > 0 && y.At > x.Server.Looked
+	return x.Held && isPartner && isLater && x.WasTogether() && !y.IsOfClient(x)
+}
+
+// WasTogether reports whether no agent has seen the pair apart since the transaction x.
+func (x *Fact) WasTogether() bool { return x.Server.Apart <= x.At }
+
+// mayBeAtPartner reports whether a partner may have another lease in place of x, and may overwrite x with that.
+func (x *Fact) mayBeAtPartner() bool {
+	wasInDoubt := !x.Server.Runs && x.Use == Maybe // before its agent was renamed or retired
+	return x.Server.HasPartner || wasInDoubt || (x.Server.IsOnlyWitness && !x.WasTogether())
+}
+
+// wasAlone reports whether the server has granted and ended the lease x without contact to its partner, and had none for a
+// further time.
+func (x *Fact) wasAlone(further Time) bool {
+	s := x.Server
+	return x.HasLease() && s.AloneFrom != 0 && s.AloneFrom < x.At && x.Seen+further < s.AloneTo
+}
+
+// isConfirmed reports whether a second server has ended x too, or an agent has only missed its release (row 4).
+func (all Facts) isConfirmed(y, x *Fact) bool {
+	if y.End == Overwritten && y.Unseen && x.WasTogether() {
+		return true
+	}
+	return all.has(func(z *Fact) bool { return z.Server != y.Server && covers(z, x) })
+}
+
+// isTrueDeletion reports whether the deletion y was meant for the client of x, and no partner has its lease (row 5). Kea passes a release on, and
+// its partner then deletes whichever lease of the address it has.
+func (all Facts) isTrueDeletion(y, x *Fact, now Time) bool {
+	isRival := func(z *Fact) bool { // a client of that time, whom the server of y has never had
+		overlaps := z.HasLease() && z.Expiry() > now && z.At < y.Seen && (z.End == NoEnd || z.Held || z.Seen > x.At)
+		return overlaps && !all.has(func(w *Fact) bool { return w.Server == y.Server && w.IsOfClient(z) })
+	}
+	if y.End < Deleted || (!y.wasAlone(0) && y.Server.PartnersLooked <= y.Seen) {
+		return false
+	}
+	return y.wasAlone(record.AgeSlack) || !all.has(isRival) // an agent learns late that the pair has healed
+}

@@ -1,0 +1,180 @@
+package rules
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/copies"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/table"
+)
+
+// This file brings the table's lease to the answer: it renews, moves, ends or begins it, and tells the readers of events.
+
+// renew stores the lease e, whose client has the stored one. It reports whether that is a change for relays.
+func (r *Derived) renew(e *record.Entry) (isChanged bool) {
+	at, old := &r.at, &r.at.Entry
+	if !at.hasHandle {
+		r.Table.FindActive(&at.handle, table.Hint{}, at.Place, at.DUID, &at.address)
+	}
+	by, duid, place := at.by, at.DUID, at.Place
+	hasSameLink := old.Source == e.Source && bytes.Equal(old.Chain, e.Chain) && bytes.Equal(old.LinkName, e.LinkName)
+	hasSameData := hasSameLink && bytes.Equal(old.Options, e.Options)
+	hasSameTimes := old.Stamp == e.Stamp && old.Valid == e.Valid && old.LastTransaction == e.LastTransaction && (e.IPv4() || old.Preferred == e.Preferred)
+	if hasSameData && hasSameTimes && !r.mayHaveOtherLink() {
+		r.noteSentAgain(e)
+		return false
+	}
+	if !hasSameLink || r.mayHaveOtherLink() {
+		place = r.Table.PlaceOn(r.ChooseLink(e, duid), duid)
+	}
+	r.notePassed(e)
+	e.Change = r.Table.NextChange(place, r.Clock)
+	if hasSameData && place == at.Place && !old.Reprieved && !e.Replaced {
+		r.EmitChange(by, place, duid, old, e)
+		r.Table.RenewInPlace(&at.handle, duid, old, e)
+		return true
+	}
+	former, next := old.Clone(), e.Clone()
+	r.emitDeletion(&former, &next)
+	if place == at.Place {
+		r.EmitChange(by, place, duid, &former, &next)
+		r.ReplaceVersion(place, duid, former, &next)
+		return true
+	}
+	r.Links.Acquire(record.LinkOf(place))
+	defer r.Links.Release(record.LinkOf(place))
+	r.EndMoved(at.Place, duid, &former)
+	next.Change = r.Table.NextChange(place, r.Clock)
+	r.EmitChange(by, place, duid, &former, &next)
+	r.Table.Insert(place, duid, &next)
+	r.MovePrefixesWithAddress(duid, &former)
+	r.MovePrefixesWithAddress(duid, &next)
+	return true
+}
+
+// mayHaveOtherLink reports whether the reported lease is the stored one, and belongs on another link since the links have changed.
+func (r *Derived) mayHaveOtherLink() bool {
+	at := &r.at
+	if at.report == nil || at.reportedPlace == at.Place || at.report.Server.Source != at.Entry.Source || !at.isOfStoredClient(at.report) {
+		return false
+	}
+	isOwnChain := at.report.HasPort || len(at.report.Chain) == 0 // the reported place is not that of inherited relays
+	return isOwnChain && bytes.Equal(at.report.Chain, at.Entry.Chain) && bytes.Equal(at.report.LinkName, at.Entry.LinkName)
+}
+
+// noteSentAgain stores who has the lease e, which is no change for relays.
+func (r *Derived) noteSentAgain(e *record.Entry) {
+	at, old := &r.at, &r.at.Entry
+	hasSameOwner := old.Generation == e.Generation && old.Replaced == e.Replaced && old.Preferred == e.Preferred
+	if hasSameOwner && old.OtherClaims.Equal(&e.OtherClaims) {
+		return
+	}
+	if old.Generation != e.Generation && at.report != nil {
+		r.EmitSettled(at.DUID, old)
+	}
+	r.notePassed(e)
+	r.emitDeletion(old, e)
+	if !e.Replaced && old.Preferred == e.Preferred {
+		r.Table.SetGeneration(&at.handle, e.Generation)
+		r.Table.ReplaceClaims(&at.handle, at.DUID, old, e.OtherClaims)
+		return
+	}
+	claims := e.OtherClaims.Clone()
+	r.Table.Edit(at.Key(), func(x *record.Entry) {
+		x.Generation, x.Replaced, x.Preferred, x.OtherClaims = e.Generation, e.Replaced, e.Preferred, claims
+	})
+}
+
+// notePassed counts a lease that stays, although the sweep of its former owner lacks it.
+func (r *Derived) notePassed(e *record.Entry) {
+	old := &r.at.Entry
+	switch src := r.Sources.At(old.Source); {
+	case !src.Sweeping:
+	case e.Source != old.Source && src.StateAfterSweep(old.Generation, old.Stamp, old.Valid, false) == binding.Swept:
+		src.Passed.Sources++
+	case r.at.isForgotten:
+		src.Passed.Agents++
+	}
+}
+
+// emitDeletion tells readers of events that one server has just deleted the lease old, which stays as e.
+func (r *Derived) emitDeletion(old, e *record.Entry) {
+	if r.Events == nil || !e.Replaced || old.Replaced {
+		return
+	}
+	if slices.ContainsFunc(r.at.facts, func(x copies.Fact) bool { return x.End >= copies.Deleted && x.Seen == r.Clock }) {
+		heir := e.OwnerClaim()
+		r.EmitDeleted(r.at.by, r.at.DUID, old, &heir)
+	}
+}
+
+// reasonOfEnd returns why the client of the stored lease has lost it.
+func (r *Derived) reasonOfEnd(hasSuccessor bool) binding.State {
+	at := &r.at
+	var last *copies.Fact
+	for i := range at.facts {
+		if x := &at.facts[i]; x.End != copies.NoEnd && at.isOfStoredClient(x) && (last == nil || x.Seen > last.Seen) {
+			last = x
+		}
+	}
+	switch {
+	case at.hasExpired:
+		return binding.Expired
+	case at.report != nil && hasSuccessor:
+		return binding.Reassigned
+	case last != nil:
+		return last.Reason
+	case hasSuccessor && at.facts.UseOfClient(&copies.Fact{Lease: copies.Lease{DUID: at.DUID, IAID: at.Entry.IAID}}) != copies.Gone:
+		return binding.Reassigned
+	}
+	return binding.Swept
+}
+
+// replaceLease ends the stored lease, if there is one, and then begins the lease e, if there is a client.
+func (r *Derived) replaceLease(reason binding.State, duid []byte, e *record.Entry) {
+	at := &r.at
+	by, next, former, wasActive := at.by, e.Clone(), at.Stored, at.isActive
+	var place uint64
+	if len(duid) > 0 {
+		place = r.Table.PlaceOn(r.ChooseLink(&next, duid), duid)
+		r.Links.Acquire(record.LinkOf(place))
+		defer r.Links.Release(record.LinkOf(place))
+	}
+	if wasActive {
+		if at.hasHandle {
+			former.Entry = former.Entry.Clone()
+		}
+		r.endLease(&former, reason)
+	}
+	if len(duid) > 0 {
+		next.Change = r.Table.NextChange(place, r.Clock)
+		r.EmitBegin(place, duid, &next)
+		r.Table.Insert(place, duid, &next)
+	}
+	if wasActive {
+		r.MovePrefixesWithAddress(former.DUID, &former.Entry)
+	}
+	if len(duid) > 0 {
+		r.MovePrefixesWithAddress(duid, &next)
+		if at.report != nil && bytes.Equal(at.report.DUID, duid) {
+			r.ReplaceMissing(by, record.LinkOf(place), duid, &next) // last, because it changes other addresses
+		}
+	}
+}
+
+// endLease stores the end of a lease. If a report has just ended it, subscribers get the time of that end.
+func (r *Derived) endLease(stored *table.Stored, reason binding.State) {
+	at, old := &r.at, &stored.Entry
+	at.hasEnded = true
+	if at.end == nil || at.end.Reason != reason || reason == binding.Expired {
+		r.StoreInferredEnd(at.by, stored.Place, stored.DUID, old, reason)
+		return
+	}
+	end := *old
+	end.State, end.Source, end.Generation = reason, at.by.Number, at.by.Generation
+	end.LastTransaction = max(record.ClampTime(at.end.Binding.LastTransaction), old.LastTransaction) // a router takes an older end for that of another copy
+	end.SetEnder(at.by.Session)
+	r.StoreEnd(at.by, stored.Place, stored.DUID, old, &end)
+}

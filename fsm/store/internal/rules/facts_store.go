@@ -1,0 +1,265 @@
+package rules
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/copies"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/table"
+	"github.com/leasehold/leasehold/internal/leaseevent"
+)
+
+// store derives the answer for the loaded address, and stores it with the facts. It is the only place where a report changes a lease.
+func (r *Derived) store() Outcome {
+	at := &r.at
+	answer := r.derive()
+	var next record.Entry
+	var duid []byte
+	for i := range at.facts {
+		at.facts[i].IsClaim = false
+	}
+	if answer.Owner != nil {
+		duid = answer.Owner.DUID
+		r.buildLease(&next, &answer)
+	}
+	continues := answer.Owner != nil && at.isOfStoredClient(answer.Owner) && at.Entry.Kind == next.Kind
+	isAgreed := continues && at.report != nil && at.report.IsOfClient(answer.Owner) && at.report.IsCopyOf(answer.Version)
+	var reason binding.State
+	if at.isActive && !continues {
+		reason = r.reasonOfEnd(answer.Owner != nil)
+	}
+	if answer.Owner != nil && r.isPlain(&answer, &next) {
+		at.facts.Remove(func(x *copies.Fact) bool { return !x.IsHistory() })
+		answer = copies.Answer{}
+	} else if answer.Owner != nil {
+		next.Replaced = next.Replaced || r.isDeletedAtOne(&answer)
+	}
+	r.pruneAndStore(answer)
+	switch {
+	case continues && r.renew(&next):
+		return Changed
+	case continues && isAgreed:
+		return Unchanged
+	case continues || (!at.isActive && duid == nil):
+		return Ignored
+	}
+	r.replaceLease(reason, bytes.Clone(duid), &next)
+	return Changed
+}
+
+// derive returns the answer, and tells operators and readers of events about new conflicts.
+func (r *Derived) derive() copies.Answer {
+	at := &r.at
+	for i := range at.facts {
+		if x := &at.facts[i]; x.Withheld && x.Use != copies.Gone && r.hasMovedOn(x) {
+			x.Settled = true
+		}
+	}
+	answer := at.facts.Derive(at.isIPv4(), r.Clock)
+	isNews := answer.Owner != nil && at.report != nil && at.report.IsOfClient(answer.Owner)
+	if answer.Owner != nil && answer.Owner.Use == copies.RanOut && !isNews && !at.isOfStoredClient(answer.Owner) {
+		answer.Owner.IsAnswer, answer = false, copies.Answer{}
+	}
+	for i := range at.facts {
+		x := &at.facts[i]
+		if !x.IsNewConflict || !at.facts.StandsForConflict(x) {
+			continue
+		}
+		if r.Totals.add(x.Conflict); x.Conflict == binding.ClientKind {
+			lost := entryOf(&at.address, x)
+			r.Emit(leaseevent.Doubt, leaseevent.Conflict, 0, x.DUID, &lost)
+		}
+	}
+	return answer
+}
+
+// hasMovedOn reports whether the client of the IPv4 lease x has since got another address of the same link, from any source.
+func (r *Derived) hasMovedOn(x *copies.Fact) (has bool) {
+	const most = 64 // entries: a client may have thousands
+	a, read := &r.at.address, 0
+	clientID := record.Lease4(nil, x.Options).ClientID
+	r.Table.EachRecord(x.DUID, binding.NA, func(place uint64, rec record.Record) bool {
+		for e := range rec.All {
+			if read++; has || read > most {
+				return false
+			}
+			isNewer := e.State() == binding.Active && e.IPv4() && e.LastTransaction() > x.At+record.ExpiryRounding && !e.Holds(a)
+			if isNewer && bytes.Equal(record.Lease4(nil, rec.Unpack(e).Options).ClientID, clientID) {
+				has = slices.Contains(slices.Collect(r.Links.Snapshot().Containing(a.Prefix().Addr())), record.LinkOf(place))
+			}
+		}
+		return true
+	})
+	return has
+}
+
+// buildLease sets e to the lease that relays get. Its claims are the other servers that have not ended it.
+func (r *Derived) buildLease(e *record.Entry, a *copies.Answer) {
+	at, owner := &r.at, a.Owner
+	*e = entryOf(&at.address, a.Version)
+	e.Source, e.Generation, e.LinkName, e.Replaced, owner.IsClaim = owner.Server.Source, owner.Generation, owner.LinkName, owner.Replaced, owner.IsListed
+	if !owner.IsListed || owner.End != copies.NoEnd { // no resync may end it
+		e.Generation, owner.IsClaim = r.Sources.At(e.Source).SharedGeneration(), false
+		r.servers.ForgetOrigins()
+	}
+	r.setPort(e, a)
+	if at.isOfStoredClient(owner) {
+		keepTimes(e, &at.Entry, owner.Server.HasPartner || !owner.Held || at.report == nil)
+	}
+	if len(at.facts) == 1 {
+		return
+	}
+	own := e.OwnerClaim()
+	e.OtherClaims = record.Claim{Further: r.further[:0]}
+	for i := range at.facts { // of a server that has gone back, the lost version comes first
+		x := &at.facts[i]
+		if !x.IsListed || x.Use == copies.Gone || x.End != copies.NoEnd || !x.IsOfClient(owner) || r.hasClaim(x.Server, owner) {
+			continue
+		}
+		claim := record.Claim{Source: x.Server.Source, Generation: x.Generation, LinkName: x.LinkName}
+		if claim.SetExpiry(x.Expiry()); isVersionOf(x, e) {
+			claim.SetSecondsAfter(&own, min(int64(int32(x.Stamp-e.Stamp)), 0))
+		}
+		if x.IsClaim = len(e.OtherClaims.Further) < len(r.further); x.IsClaim {
+			e.OtherClaims.Add(claim, e.Source)
+		}
+	}
+}
+
+func (r *Derived) hasClaim(s *copies.Server, owner *copies.Fact) bool {
+	for i := range r.at.facts {
+		if x := &r.at.facts[i]; x.Server == s && (x.IsClaim || x == owner) {
+			return true
+		}
+	}
+	return false
+}
+
+// setPort gives e the relay data of the answer. Many reports lack option 82: a unicast renewal bypasses the relay, and the partner of a dhcpd
+// never gets it.
+func (r *Derived) setPort(e *record.Entry, a *copies.Answer) {
+	port := a.Port
+	switch {
+	case port == nil || port == a.Version:
+	case !e.IPv4():
+		if e.Chain = port.Chain; port.Server.Source == e.Source {
+			e.LinkName = port.LinkName
+		}
+	default:
+		if l := record.Lease4(port.DUID, e.Options); !bytes.Equal(l.RelayAgentInfo, port.Port) {
+			l.RelayAgentInfo = port.Port
+			r.options = l.AppendOptions(r.options[:0])
+			e.Options = r.options
+		}
+		if port.Stamp != e.Stamp {
+			e.Preferred = uint32(max(port.At/1000, 1))
+		}
+	}
+}
+
+// keepTimes gives e the time of the stored lease old if it is only another reading of its transaction. With isMonotone it also does so if e is
+// earlier, because a router ignores a lease that is older than its own. e then still ends when it did.
+func keepTimes(e, old *record.Entry, isMonotone bool) {
+	isSame := e.Stamp == old.Stamp && e.Valid == old.Valid
+	switch later := e.LastTransaction - old.LastTransaction; {
+	case isSame && later < record.ExpiryRounding:
+		e.LastTransaction = old.LastTransaction
+	case isMonotone && later < 0:
+		if e.Valid != binding.Infinity && later < -record.ExpiryRounding {
+			e.Valid = uint32(max(e.Expiry()-old.LastTransaction+999, 1000) / 1000)
+			if !e.IPv4() {
+				e.Preferred = min(e.Preferred, e.Valid)
+			}
+		}
+		e.LastTransaction = old.LastTransaction
+	}
+}
+
+// isVersionOf reports whether a claim can stand for x: it is the transaction of e, or an earlier one with the same lifetime.
+func isVersionOf(x *copies.Fact, e *record.Entry) bool {
+	later := binding.Time(int32(x.Stamp-e.Stamp)) * 1000
+	if x.Stamp == e.Stamp || e.Valid == binding.Infinity {
+		return x.Stamp == e.Stamp && x.Valid == e.Valid
+	}
+	return later < 0 && IsNear(binding.Time(x.Valid)*1000, binding.Time(e.Valid)*1000, record.ExpiryRounding) && IsNear(x.At, e.LastTransaction+later, record.AgeSlack)
+}
+
+// isPlain reports whether the lease e and its claims stand for all facts that are not history: see expandLease.
+func (r *Derived) isPlain(a *copies.Answer, e *record.Entry) bool {
+	for i := range r.at.facts {
+		x := &r.at.facts[i]
+		if x.IsHistory() {
+			continue
+		}
+		isAtPort := !x.HasPort || (a.Port != nil && bytes.Equal(x.Port, a.Port.Port))
+		if x.End != copies.NoEnd || x.Passed || x.Shadowed || !isAtPort || !x.IsOfClient(a.Owner) {
+			return false
+		}
+		if x.Renewed && !x.Held { // it only keeps the port
+			continue
+		}
+		if !x.IsClaim || !isVersionOf(x, e) || !IsNear(x.At, x.LastTransaction, record.AgeSlack) || (x.Replaced && x != a.Owner) {
+			return false
+		}
+		if origin := r.servers.Of(x.Server.Source, x.Generation); origin.Server != x.Server || origin.IsLost == x.Held {
+			return false
+		}
+	}
+	return true
+}
+
+// isDeletedAtOne reports whether a server has deleted the lease since its owner has reported it. The client may then have released it.
+func (r *Derived) isDeletedAtOne(a *copies.Answer) bool {
+	for i := range r.at.facts {
+		x := &r.at.facts[i]
+		isOfVersion := !x.HasLease() || x.Stamp == a.Version.Stamp
+		isConfirmedSince := x.Seen < a.Owner.Seen && a.Owner.Stamp == a.Version.Stamp
+		if x.End >= copies.Deleted && !x.Held && !x.Renewed && x.IsOfClient(a.Owner) && isOfVersion && !isConfirmedSince {
+			return true
+		}
+	}
+	return false
+}
+
+func (r *Derived) pruneAndStore(a copies.Answer) {
+	at := &r.at
+	if at.stored == nil && len(at.facts) == 0 {
+		return
+	}
+	for i := range at.facts {
+		x := &at.facts[i]
+		if !x.Held && (x.Use == copies.Gone || x.End != copies.NoEnd) {
+			x.IsListed = false
+		}
+	}
+	due := at.facts.Prune(a, r.Clock, func(lost *copies.Fact) {
+		if at.isIPv4() && lost.Expiry() > r.Clock {
+			r.Sources.DoubtUntil(r.Sources.At(lost.Server.Source), lost.Expiry())
+		}
+	})
+	r.storeFacts(at.facts, due)
+}
+
+// storeFacts replaces the stored facts of the address.
+func (r *Derived) storeFacts(all copies.Facts, due binding.Time) {
+	at := &r.at
+	r.count(at.counted, -1)
+	r.count(appendCounted(at.counted[:0], all), 1)
+	key := table.FactsKey{Concern: all.Concern(), Address: at.address}
+	if at.stored != nil && (len(all) == 0 || key.Concern != at.concern) {
+		r.Table.DropFacts(&table.FactsKey{Concern: at.concern, Address: at.address})
+	}
+	r.encoded = r.codec.Append(r.encoded[:0], all)
+	isUnchanged := key.Concern == at.concern && record.ClampTime(due) == at.due && bytes.Equal(r.encoded, at.stored)
+	if len(all) > 0 && !isUnchanged {
+		r.Table.PutFacts(&key, r.encoded, due)
+	}
+}
+
+func (r *Derived) count(generations []generation, n int32) {
+	for _, g := range generations {
+		r.Sources.At(g.source).LeasesByGeneration[g.number] += uint32(n)
+	}
+}

@@ -1,0 +1,233 @@
+package rules
+
+import (
+	"bytes"
+	"cmp"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/copies"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/source"
+	"github.com/leasehold/leasehold/fsm/store/internal/table"
+	"github.com/leasehold/leasehold/internal/leaseevent"
+	"github.com/leasehold/leasehold/internal/proof"
+)
+
+// mostRead is how many addresses of one concern a reader decodes.
+const mostRead = 4096
+
+// Conflicts lists the bindings about which servers disagree.
+type Conflicts struct {
+	Rows    []binding.Conflict // sorted by address, prefix length, and name of the losing source
+	Since   binding.Time       // Rows lacks the conflicts whose last report was before this time; 0 if Rows is complete
+	Dropped uint64             // how many addresses Rows may lack, because there are too many
+	Total   map[binding.ConflictKind]uint64
+}
+
+// Totals counts the conflicts since the node started, by kind. Any goroutine may read it.
+type Totals [binding.EndedKind + 1]atomic.Uint64
+
+func (t *Totals) add(kind binding.ConflictKind) { t[kind].Add(1) }
+
+// Continue makes t, the totals of a restored store, take over those of old.
+func (t *Totals) Continue(old *Totals) {
+	for kind := range t {
+		t[kind].Store(old[kind].Load())
+	}
+}
+
+// AddTo adds the totals to counts.
+func (t *Totals) AddTo(counts map[binding.ConflictKind]uint64) {
+	for kind := binding.ClientKind; kind <= binding.EndedKind; kind++ {
+		counts[kind] += t[kind].Load()
+	}
+}
+
+// FactsView reads the verdicts that are stored with the facts of one state.
+type FactsView struct {
+	Table    *table.View
+	Sources  *source.View
+	Withheld *Decoded
+}
+
+// Decoded has the facts of one concern in one state. They are decoded at their first use, because each query for a client may need them.
+type Decoded struct {
+	once      sync.Once
+	addresses []record.Address
+	facts     []copies.Facts
+}
+
+// eachWithheld is each for copies.Withheld.
+func (v FactsView) eachWithheld(f func(a *record.Address, all copies.Facts) bool) {
+	d := v.Withheld
+	d.once.Do(func() {
+		v.each(copies.Withheld, func(a *record.Address, all copies.Facts) bool {
+			d.addresses, d.facts = append(d.addresses, *a), append(d.facts, slices.Clone(all))
+			return true
+		})
+	})
+	for i := 0; i < len(d.facts) && f(&d.addresses[i], d.facts[i]); i++ {
+	}
+}
+
+// each calls f with the facts of the addresses that have a concern, until f returns false. It returns how many it has left out beyond mostRead.
+func (v FactsView) each(concern copies.Concern, f func(a *record.Address, all copies.Facts) bool) (leftOut uint64) {
+	count := v.Table.Sums.Facts[concern]
+	if count == 0 {
+		return 0
+	}
+	var codec copies.Codec
+	var all copies.Facts
+	servers, read := v.Sources.Servers(), 0
+	v.Table.EachFacts(concern, func(a record.Address, octets []byte, _ binding.Time) bool {
+		all, _ = codec.Read(all[:0], octets, &servers)
+		read++
+		return f(&a, all) && read < mostRead
+	})
+	return count - min(count, mostRead)
+}
+
+// withholds reports whether x forbids the answer "no lease". A copy of an ended lease does not if an operator has declared its server down.
+func withholds(x *copies.Fact, s *proof.Set, now binding.Time) bool {
+	declaresDown := func(l proof.Look) bool { return l.Partner == proof.Down && l.Agent != x.Server.Agent }
+	return x.Withheld && x.Expiry() > now && (x.Use != copies.Gone || !slices.ContainsFunc(s.Looks[x.Server.SourceName], declaresDown))
+}
+
+// DoubtOfAddress returns the doubt if a server or a client may still have a lease of the IPv4 address.
+func (v FactsView) DoubtOfAddress(s *proof.Set, a netip.Addr, now binding.Time) proof.Doubt {
+	if v.Table.Sums.Facts[copies.Withheld] == 0 {
+		return proof.Doubt{}
+	}
+	octets := v.Table.FindFacts(&table.FactsKey{Concern: copies.Withheld, Address: record.AddressOf(binding.Key{Prefix: netip.PrefixFrom(a, record.IPv4Bits)})})
+	if octets == nil {
+		return proof.Doubt{}
+	}
+	servers := v.Sources.Servers()
+	all, _ := new(copies.Codec).Read(nil, octets, &servers)
+	for i := range all {
+		if withholds(&all[i], s, now) {
+			return proof.Doubt{Source: all[i].Server.SourceName, Is: true}
+		}
+	}
+	return proof.Doubt{}
+}
+
+// DoubtOfClients is DoubtOfAddress for all leases that match. If there are too many to read, any may match.
+func (v FactsView) DoubtOfClients(s *proof.Set, matches func(duid []byte, e *binding.Entry) bool, now binding.Time) (doubt proof.Doubt) {
+	count := v.Table.Sums.Facts[copies.Withheld]
+	if count == 0 {
+		return doubt
+	}
+	if count > mostRead {
+		v.each(copies.Withheld, func(_ *record.Address, all copies.Facts) bool {
+			doubt = proof.Doubt{Source: all[0].Server.SourceName, Is: true}
+			return false
+		})
+		return doubt
+	}
+	e := new(binding.Entry)
+	v.eachWithheld(func(a *record.Address, all copies.Facts) bool {
+		for i := range all {
+			x := &all[i]
+			if e.State, e.Prefix, e.Options = binding.Released, a.Prefix(), x.Options; x.Held && x.Use != copies.Gone {
+				e.State = binding.Active
+			}
+			if x.Withheld && matches(x.DUID, e) && withholds(x, s, now) {
+				doubt = proof.Doubt{Source: x.Server.SourceName, Is: true}
+			}
+		}
+		return !doubt.Is
+	})
+	return doubt
+}
+
+// AddToStatus adds the IPv4 leases of a source that get no answer.
+func (v FactsView) AddToStatus(name string, status *proof.Status) {
+	v.eachWithheld(func(a *record.Address, all copies.Facts) bool {
+		address, isLeased := a.Prefix().Addr(), slices.ContainsFunc(all, func(x copies.Fact) bool { return x.IsAnswer })
+		for i := range all {
+			x := &all[i]
+			if !x.Withheld || x.Server.SourceName != name || x.Expiry() <= v.Sources.Clock {
+				continue
+			}
+			isConflict := x.Conflict == binding.ClientKind && all.StandsForConflict(x)
+			isStale := x.Use == copies.Gone && !isLeased && all.LastSeen()+source.OnTheWay <= x.Server.Looked
+			agent := slices.IndexFunc(status.Agents, func(a proof.Agent) bool { return a.Agent == x.Server.Agent })
+			switch {
+			case isConflict && x.Held && agent >= 0:
+				status.Contested++
+			case isConflict && !slices.Contains(status.Displaced, address):
+				status.Displaced = append(status.Displaced, address)
+			case isStale && agent >= 0:
+				status.Agents[agent].Stale = append(status.Agents[agent].Stale, address)
+			}
+		}
+		return true
+	})
+}
+
+// CountDeletions returns how many leases each agent's server has deleted, although another server of the source still has them. It leaves out
+// releases that may still be on their way to that server.
+func (v FactsView) CountDeletions(name string) map[string]int {
+	counts := map[string]int{}
+	v.each(copies.Unsettled, func(_ *record.Address, all copies.Facts) bool {
+		for i := range all {
+			x := &all[i]
+			isKept := func(y copies.Fact) bool {
+				return y.IsAnswer && y.Server.Source == x.Server.Source && y.IsOfClient(x) && y.Server.Looked > x.Seen+source.OnTheWay
+			}
+			if x.End == copies.Deleted && !x.Held && !x.Renewed && x.Server.SourceName == name && slices.ContainsFunc(all, isKept) {
+				counts[x.Server.Agent]++
+			}
+		}
+		return true
+	})
+	return counts
+}
+
+// Conflicts returns the conflicts of the state, without their totals.
+func (v FactsView) Conflicts() (out Conflicts) {
+	for _, concern := range []copies.Concern{copies.Withheld, copies.Conflicting} {
+		out.Dropped += v.each(concern, func(a *record.Address, all copies.Facts) bool {
+			for i := range all {
+				if x := &all[i]; x.Conflict != 0 && x.Expiry() > v.Sources.Clock && all.StandsForConflict(x) {
+					out.Rows = append(out.Rows, describeConflict(a, x, all.Opponent(x)))
+				}
+			}
+			return true
+		})
+	}
+	slices.SortStableFunc(out.Rows, func(x, y binding.Conflict) int {
+		return cmp.Or(x.Key.Prefix.Compare(y.Key.Prefix), cmp.Compare(x.Lost.Source, y.Lost.Source))
+	})
+	return out
+}
+
+func describeConflict(a *record.Address, lost, won *copies.Fact) binding.Conflict {
+	c := binding.Conflict{Key: binding.Key{Prefix: a.Prefix(), Delegated: a.Delegated}, Kind: lost.Conflict, First: lost.Since, Last: max(lost.Since, lost.Seen),
+		Lost: claimOf(lost), Won: claimOf(won)}
+	if !won.IsAnswer {
+		c.Won.State, c.Won.LastTransaction = cmp.Or(won.Reason, binding.Deleted), max(won.EndAt, won.LastTransaction)
+	}
+	c.Tie = c.Lost.LastTransaction == c.Won.LastTransaction
+	return c
+}
+
+func claimOf(x *copies.Fact) binding.Claim {
+	return binding.Claim{Source: x.Server.SourceName, Agent: x.Server.Agent, DUID: bytes.Clone(x.DUID), IAID: x.IAID, Valid: x.Valid, LastTransaction: x.LastTransaction}
+}
+
+// DoubtsAsEvents yields the IPv4 conflicts of two clients.
+func (v FactsView) DoubtsAsEvents(yield func(leaseevent.Event) bool) {
+	for _, c := range v.Conflicts().Rows {
+		e := leaseevent.Event{Kind: leaseevent.Doubt, Reason: leaseevent.Conflict, Source: c.Lost.Source, DUID: c.Lost.DUID, Prefix: c.Key.Prefix,
+			Time: c.Lost.LastTransaction, Valid: c.Lost.Valid}
+		if c.Kind == binding.ClientKind && c.Key.Prefix.Addr().Is4() && !yield(e) {
+			return
+		}
+	}
+}

@@ -1,0 +1,179 @@
+package level14
+
+import (
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store/internal/rules"
+	"github.com/leasehold/leasehold/fsm/store/internal/source"
+	"github.com/leasehold/leasehold/fsm/store/internal/table"
+)
+
+// reportedEnd is what a reported end does to the active lease of its address.
+type reportedEnd uint8
+
+const (
+	endIsForOtherLease reportedEnd = iota // nothing happens
+	endIsTooOld                           // the lease stays, and the reporter loses its claim
+	endIsDeletion                         // the lease ends, unless another server has it
+	endIsExpiry                           // the lease ends, and keeps the time of its last transaction
+	endIsTransaction                      // the lease ends at the reported time
+)
+
+// judgeReportedEnd decides what the reported end c does to the stored active lease.
+func (r *Rules) judgeReportedEnd(by *source.Reporter, c *binding.Change, report *record.Entry, stored *table.Stored) reportedEnd {
+	b, old := &c.Binding, &stored.Entry
+	namesClient, ownLease := len(b.DUID) > 0, old.Source == by.Number
+	expiry := c.Reason == binding.Expired
+	// A server that has got the lease by withdrawClaim may know only an older transaction.
+	inherited := old.Replaced && ownLease && old.Generation == by.Generation
+	winsByOrder := !expiry && (inherited || r.endWinsByOrder(by, old))
+	newEnough := winsByOrder || r.reportWins(binding.News{Event: binding.End, Expiry: expiry}, by, old, record.ClampTime(b.LastTransaction), false)
+	switch {
+	case namesClient && (!r.isSameClient(by, stored, b.DUID, report) || b.IAID != old.IAID):
+		return endIsForOtherLease
+	case !namesClient && old.IPv4() && !ownLease: // it may mean a lease that has lost against this one
+		return endIsForOtherLease
+	case !namesClient && c.Reason == binding.Deleted && ownLease && r.hasLost(by, old): // it means what a restore has brought
+		return endIsForOtherLease
+	case !newEnough, r.mayReleaseEarlierLease(by, c, old):
+		return endIsTooOld
+	case c.Reason == binding.Deleted:
+		return endIsDeletion
+	case expiry:
+		return endIsExpiry
+	}
+	return endIsTransaction
+}
+
+// mayReleaseEarlierLease reports whether a resync may repeat an old release c, after which the client has got the lease e from the reporter's partner.
+func (r *Rules) mayReleaseEarlierLease(by *source.Reporter, c *binding.Change, e *record.Entry) bool {
+	if c.Reason != binding.Released || !mayRepeatEarlierEnd(by, c, e.LastTransaction) || e.Source != by.Number {
+		return false
+	}
+	reporter, owner := r.Sources.RunningAgent(by.Number, by.Generation), e.OwnerClaim()
+	return reporter != nil && !r.hasClaim(reporter, e) && r.Sources.Claimant(&owner, e, reporter) != nil
+}
+
+// mayRepeatEarlierEnd reports whether c comes in a resync, and may end a transaction from before the time granted.
+// Kea does not write the time of a release, so its agent dates it up to record.AgeSlack after the released transaction.
+func mayRepeatEarlierEnd(by *source.Reporter, c *binding.Change, granted binding.Time) bool {
+	return by.IsStillListing() && c.Binding.LastTransaction < granted+record.AgeSlack-record.HalfSecond
+}
+
+// hasLost reports whether the lease e is missing since a resync, and the reporter is an agent whose server has no version of it.
+func (r *Rules) hasLost(by *source.Reporter, e *record.Entry) bool {
+	reporter := r.Sources.RunningAgent(by.Number, by.Generation)
+	return reporter != nil && r.Sources.At(e.Source).Lacks(e.Generation) && !r.hasCopy(reporter, e)
+}
+
+// EndReported applies a source's report that a client no longer has a lease.
+func (r *Rules) EndReported(by *source.Reporter, c *binding.Change) rules.Outcome {
+	a := record.AddressOf(c.Binding.Key())
+	report := record.Entry{Kind: c.Binding.Kind, Octets: a.Octets, Bits: a.Bits, Source: by.Number, Generation: by.Generation}
+	if len(c.ClientID) > 0 {
+		l := binding.Lease4{ClientID: c.ClientID}
+		r.options = l.AppendOptions(r.options[:0])
+		report.Options = r.options
+	}
+	r.endDispute(c.Binding.DUID, &report) // first, because the next call marks the lease as dropped
+	r.settleConflicts(&report)
+	r.endDisplaced(by, c, &report)
+	stored, found := r.Table.FindAddress(&a)
+	if !found || stored.Entry.Ended() {
+		return rules.Ignored
+	}
+	switch r.judgeReportedEnd(by, c, &report, &stored) {
+	case endIsForOtherLease:
+		if r.isOverwrittenByEnd(by, &stored, c, &report) {
+			r.noteOverwritten(&stored, c)
+		}
+		return rules.Ignored
+	case endIsTooOld:
+		r.noteLoser(&stored, &report, false)
+		return rules.Ignored
+	case endIsDeletion:
+		report.LastTransaction = c.Binding.LastTransaction
+		if r.withdrawClaim(by, stored.Key(), &stored.Entry, &report) {
+			return rules.Ignored
+		}
+		r.storeReportedEnd(by, &stored, c)
+	case endIsTransaction:
+		r.storeReportedEnd(by, &stored, c)
+	case endIsExpiry:
+		r.StoreInferredEnd(by, stored.Place, stored.DUID, &stored.Entry, c.Reason)
+	}
+	r.Sources.KeepClaimsAsContests(stored.DUID, &stored.Entry, &report)
+	r.MovePrefixesWithAddress(stored.DUID, &stored.Entry)
+	return rules.Changed
+}
+
+// endReassigned ends a lease that has lost its address to a reported one. conflict.go has decided that.
+func (r *Rules) endReassigned(by *source.Reporter, stored *table.Stored) {
+	r.StoreInferredEnd(by, stored.Place, stored.DUID, &stored.Entry, binding.Reassigned)
+}
+
+// endSwept ends a lease that the sweep of its source has selected, unless it passes to another server that has it.
+func (r *Rules) endSwept(src *source.Source, key record.EntryKey) {
+	if !r.passOn(src, key) {
+		r.EndAt(nil, key, binding.Swept)
+	}
+}
+
+// EndReplaced ends a missing lease after its client has got another lease, or after a partner server has deleted it. The lease stays if another
+// server still has it.
+func (r *Rules) EndReplaced(by *source.Reporter, key record.EntryKey) {
+	if old, found := r.Table.Get(key); found && !r.withdrawClaim(by, key, &old, &old) {
+		r.EndAt(by, key, binding.Expired)
+	}
+}
+
+// storeReportedEnd stores the reported end c. It belongs to the reporter's source, even if another source owned the lease.
+func (r *Rules) storeReportedEnd(by *source.Reporter, stored *table.Stored, c *binding.Change) {
+	end := stored.Entry
+	end.State, end.LastTransaction, end.Source = c.Reason, record.ClampTime(c.Binding.LastTransaction), by.Number
+	end.LastTransaction = dateEnd(by, &stored.Entry, end.LastTransaction)
+	end.Generation = by.Generation
+	end.SetEnder(by.Session)
+	r.StoreEnd(by, stored.Place, stored.DUID, &stored.Entry, &end)
+	if stored.Entry.Source != by.Number {
+		r.noteDispute(stored.DUID, &stored.Entry, stored.DUID, &end)
+	}
+}
+
+// SettleDue extends a lease that is due to another server's claim, and checks a presumed lease.
+func (r *Rules) SettleDue(key record.EntryKey, old *record.Entry) (isSettled, hasEnded bool) {
+	switch {
+	case r.extendToClaim(key, *old):
+		return true, false
+	case !r.isOnlyPresumed(old):
+		return false, false
+	case r.staysPresumed(old):
+		r.keepPresumed(key, old)
+		return true, false
+	}
+	_, hasEnded = r.EndAt(nil, key, binding.Deleted)
+	return true, hasEnded
+}
+
+// IsDeleted reports whether a lease was presumed to be at a server, and its agent has not found it.
+func (r *Rules) IsDeleted(e *record.Entry) bool { return r.isOnlyPresumed(e) && !r.staysPresumed(e) }
+
+// Expire ends a lease that has run out. If another server has the same IPv4 lease with a later expiry, its claim becomes a contest.
+func (r *Rules) Expire(key record.EntryKey) bool {
+	old, ended := r.EndAt(nil, key, binding.Expired)
+	if ended {
+		r.Sources.KeepClaimsAsContests(key.DUID, &old, nil)
+	}
+	return ended
+}
+
+// MarkReplaced marks a lease that ends if the running resync lacks it.
+func (r *Rules) MarkReplaced(key record.EntryKey) { r.Table.MarkReplaced(key) }
+
+// replaceMissing also forgets that the client was displaced: such a lease is missing, too, but only a contest is left of it.
+func (r *Rules) replaceMissing(by *source.Reporter, home binding.LinkID, duid []byte, e *record.Entry) {
+	if e.IPv4() && !by.IsStillListing() {
+		r.Sources.SettleMovedOn(duid, e, home)
+	}
+	r.Rules.ReplaceMissing(by, home, duid, e)
+}

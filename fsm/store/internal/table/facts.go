@@ -1,0 +1,179 @@
+package table
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/btree"
+	"github.com/leasehold/leasehold/fsm/store/internal/copies"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+)
+
+// An active lease with its claims stands for the facts of its address while all servers agree. The facts of any other address are kept here, as
+// octets. There is one tree for each copies.Concern, so that readers find the few addresses that matter to them.
+//
+// A tree holds records. So the facts are the options of one entry, which has the address and is due when the facts are.
+
+// FactsKey is the position of an address's facts. A walk begins at the zero value.
+type FactsKey struct {
+	Concern copies.Concern
+	Address record.Address
+}
+
+// treeKey returns the place and the DUID of the record. They sort by address.
+func treeKey(a *record.Address) (place uint64, duid [10]byte) {
+	copy(duid[:], a.Octets[8:])
+	if duid[8] = a.Bits; a.Delegated {
+		duid[9] = 1
+	}
+	return binary.BigEndian.Uint64(a.Octets[:]), duid
+}
+
+func unpackFacts(r record.Record) (a record.Address, octets []byte, due binding.Time) {
+	e := r.Unpack(r.First())
+	return e.Address(), e.Options, e.Until
+}
+
+// seekFacts moves p to the record of an address, or to where it belongs, and reports whether there is one.
+func seekFacts(p *btree.Path, tree btree.TreeRoot, a *record.Address) bool {
+	place, duid := treeKey(a)
+	return p.Seek(tree.Root, tree.Height, &record.Key{Place: place, DUID: duid[:]}) && p.IsAt(p.Slot, place, duid[:])
+}
+
+func rootOf(t *btree.Tree) btree.TreeRoot { return btree.TreeRoot{Root: t.Root, Height: t.Height} }
+
+// FindFacts returns the stored facts of an address, and when they are due; nil if it has none. The octets point into the table.
+func (t *Table) FindFacts(a *record.Address) (concern copies.Concern, octets []byte, due binding.Time) {
+	if t.Sums.Facts == [copies.Concerns]uint64{} {
+		return 0, nil, 0
+	}
+	var p btree.Path
+	for concern, tree := range t.facts {
+		if t.Sums.Facts[concern] > 0 && seekFacts(&p, rootOf(tree), a) {
+			_, octets, due := unpackFacts(p.Record())
+			return copies.Concern(concern), octets, due
+		}
+	}
+	return 0, nil, 0
+}
+
+// HasFacts reports whether an address has facts with a concern below end.
+func (t *Table) HasFacts(a *record.Address, end copies.Concern) bool {
+	for concern := range end {
+		if t.Sums.Facts[concern] > 0 && seekFacts(new(btree.Path), rootOf(t.facts[concern]), a) {
+			return true
+		}
+	}
+	return false
+}
+
+// PutFacts stores the facts of an address, in place of those with the same key. The octets must not point into the table.
+func (t *Table) PutFacts(k *FactsKey, octets []byte, due binding.Time) {
+	a := &k.Address
+	e := record.Entry{State: binding.Deleted, Bits: a.Bits, Octets: a.Octets, Until: record.ClampTime(due), Options: octets}
+	if a.Delegated {
+		e.Kind = binding.PD
+	}
+	place, duid := treeKey(a)
+	t.entries = append(t.entries[:0], e)
+	rec, _ := t.encoder.Encode(duid[:], t.entries)
+	var p btree.Path
+	if tree := t.facts[k.Concern]; seekFacts(&p, rootOf(tree), a) {
+		tree.Replace(&p, rec)
+	} else {
+		tree.Insert(&p, place, rec)
+		t.Sums.Facts[k.Concern]++
+	}
+}
+
+// DropFacts removes the facts with this key.
+func (t *Table) DropFacts(k *FactsKey) {
+	var p btree.Path
+	if tree := t.facts[k.Concern]; seekFacts(&p, rootOf(tree), &k.Address) {
+		tree.Remove(&p)
+		t.Sums.Facts[k.Concern]--
+	}
+}
+
+// NextFacts moves at to the next address that has facts with a concern below end. It returns false, and resets at, if there is none.
+func (t *Table) NextFacts(at *FactsKey, end copies.Concern) bool {
+	for ; at.Concern < end; *at = (FactsKey{Concern: at.Concern + 1}) {
+		var p btree.Path
+		if seekFacts(&p, rootOf(t.facts[at.Concern]), &at.Address) {
+			p.Slot++
+		}
+		if p.Settle() {
+			at.Address, _, _ = unpackFacts(p.Record())
+			return true
+		}
+	}
+	*at = FactsKey{}
+	return false
+}
+
+// NextDueFacts is NextDue for facts.
+func (t *Table) NextDueFacts(by binding.Time) (a record.Address, found bool) {
+	for _, tree := range t.facts {
+		if key, found := nextDue(tree, by); found {
+			return record.Address{Octets: key.Order.Octets, Bits: key.Order.Bits, Delegated: key.Order.Kind == binding.PD}, true
+		}
+	}
+	return a, false
+}
+
+// FindFacts returns the facts with this key, or nil.
+func (v *View) FindFacts(k *FactsKey) []byte {
+	var p btree.Path
+	if !seekFacts(&p, v.facts[k.Concern], &k.Address) {
+		return nil
+	}
+	_, octets, _ := unpackFacts(p.Record())
+	return octets
+}
+
+// EachFacts calls f for the addresses with one concern, in order, until f returns false.
+func (v *View) EachFacts(concern copies.Concern, f func(a record.Address, octets []byte, due binding.Time) bool) {
+	var p btree.Path
+	tree := v.facts[concern]
+	for ok := p.Seek(tree.Root, tree.Height, &record.Key{}) && p.Settle(); ok && f(unpackFacts(p.Record())); ok = p.Next() {
+	}
+}
+
+// firstFactsKind is the kind of entry that stands for the first concern in AsEntryKey.
+const firstFactsKind = binding.PD + 2
+
+// AsEntryKey returns the position of a walk that has passed all entries, and has come to these facts.
+func (k *FactsKey) AsEntryKey() record.EntryKey {
+	at := record.EntryKey{Order: record.Order{Kind: firstFactsKind + binding.Kind(k.Concern), Octets: k.Address.Octets, Bits: k.Address.Bits}}
+	if k.Address.Delegated {
+		at.Place = 1
+	}
+	return at
+}
+
+// FactsKeyIn is the inverse of AsEntryKey. It returns false for the position of an entry.
+func FactsKeyIn(at *record.EntryKey) (k FactsKey, ok bool) {
+	if at.Order.Kind < firstFactsKind {
+		return k, false
+	}
+	return FactsKey{copies.Concern(at.Order.Kind - firstFactsKind), record.Address{Octets: at.Order.Octets, Bits: at.Order.Bits, Delegated: at.Place == 1}}, true
+}
+
+// FactsKeyOctets is the size of an encoded FactsKey.
+const FactsKeyOctets = 19
+
+// Append appends the key to a snapshot.
+func (k *FactsKey) Append(b []byte) []byte {
+	_, duid := treeKey(&k.Address)
+	return append(append(append(b, byte(k.Concern)), k.Address.Octets[:8]...), duid[:]...)
+}
+
+// ReadFactsKey decodes what Append wrote. The error wraps record.ErrSnapshot.
+func ReadFactsKey(b []byte) (k FactsKey, err error) {
+	k = FactsKey{copies.Concern(b[0]), record.Address{Octets: [16]byte(b[1:]), Bits: b[17], Delegated: b[18] == 1}}
+	if k.Concern >= copies.Concerns || k.Address.Bits > 128 || b[18] > 1 {
+		return k, fmt.Errorf("%w: facts with the key %x", record.ErrSnapshot, b)
+	}
+	return k, nil
+}
