@@ -183,11 +183,9 @@ func (w *world) changeCut(begins bool, args []string) error {
 func (w *world) setClocks(machines, text string) error {
 	offset, err := time.ParseDuration(text)
 	return errors.Join(err, forEach(w.computers, strings.Split(machines, ","), func(c *computer) {
-		wasBehind := c.offset.Swap(int64(offset)) < 0
+		c.offset.Store(int64(offset))
 		w.with(func() {
-			if c.clockSet = time.Now(); wasBehind {
-				c.behindUntil = c.clockSet
-			}
+			c.clockSet = time.Now()
 			for _, p := range w.pairs {
 				p.noteClocks()
 				p.noteGivenUp(p.leases...) // a server drops what has run out by its new clock

@@ -74,9 +74,6 @@ func (w *world) noteHealth() {
 	if w.areAllDown() {
 		w.noteAllDown()
 	}
-	if w.longestSync() > wellDisk {
-		w.slowDisk = time.Now()
-	}
 	for i, n := range w.nodes {
 		a, b := w.others(i)
 		isMajority := a.isWell() && b.isWell() && w.reaches(a.program, b.program, raftPort, grpcPort)
@@ -249,62 +246,6 @@ func (w *world) dueBefore(c *client) time.Time {
 		return t
 	}
 	return time.Time{}
-}
-
-// isWatchedLive reports whether a server works in its normal state, and the cluster gets its changes as they happen.
-func (s *server) isWatchedLive() bool {
-	isNormal := s.state == paired || (s.state == alone && s.pair.isSingle())
-	return isNormal && s.proves() && !s.hasUndeliveredLoss()
-}
-
-// noteDeliveries notes which of the servers' leases the cluster must have by now.
-func (p *pair) noteDeliveries() {
-	if p.anyServer(func(s *server) bool { return !s.isWatchedLive() }) {
-		p.troubled = time.Now()
-	}
-	for _, l := range p.leases {
-		if p.isOnlyGrantedAgain(l) {
-			p.world.forgetSightings(l)
-		}
-	}
-	for _, s := range p.servers {
-		due := p.world.dueBefore(p.world.agents[s.index])
-		if !due.After(s.delivered) || !s.writesFile() {
-			continue
-		}
-		began := p.world.agents[s.index].since
-		mayHaveMetUnseen := !p.ipv4 && due.Sub(s.delivered) > askPause && p.met.Before(began.Add(askPause)) // docs/internals/lease-ends.md
-		for _, l := range p.leases {
-			l.unseenLoss = l.unseenLoss || mayHaveMetUnseen
-			at := l.removed[s]
-			isReloadedSince := s.reloaded.After(s.delivered) && at.Before(s.reloaded.Add(promptly))
-			if at.After(s.delivered) && (isReloadedSince || l.looksLost) {
-				l.looksLost, p.lossReported = true, time.Now()
-			}
-		}
-		if s.hasUndeliveredLoss() {
-			p.lossReported = time.Now()
-			s.startsAfterLoss = s.startsAfterLoss || !p.dhcpd && s.state == stopped // an agent cannot list a Kea that is down
-		}
-		if began.After(s.delivered) && (s.seemsOverwrittenAt(began) || s.seemsWipedAt(began) || s.seemsNew()) {
-			p.lossReported = time.Now()
-		}
-		if due.Sub(s.delivered) > promptly {
-			s.resumed = time.Now()
-		}
-		s.delivered = due
-		for _, r := range s.records {
-			if r.since.Before(due) && !r.since.Before(r.lease.began) && !s.hasRunOut(r) {
-				r.lease.noteKnown(r.port)
-			}
-			if l := r.lease; r.written.Before(due) && s.hasNewest(l) && l.renewalDue.Before(l.renewed) {
-				l.renewalDue = time.Now()
-			}
-			if l := r.lease; l.renewed.After(l.wiped) && s.hasNewest(l) && s.hasDelivered(r.written) {
-				l.wiped = time.Time{}
-			}
-		}
-	}
 }
 
 // watch lets the judges see the nodes and the router every second.

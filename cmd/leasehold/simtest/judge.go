@@ -123,6 +123,9 @@ func (a *answer) String() string {
 // isCurrent reports whether the node claims that the answer has all that the cluster has.
 func (a *answer) isCurrent() bool { return a.ending == complete || a.ending == unwatched }
 
+// denies reports whether the answer says that there is no lease at all.
+func (a *answer) denies() bool { return a.ending == complete && len(a.leases) == 0 }
+
 // kind says in which way the relay has asked.
 func (a *answer) kind() string {
 	switch {
@@ -169,22 +172,17 @@ func (w *world) judgeLease(a *answer, l *lease) {
 	h, has := a.leases[l.address]
 	mayBeAlone := a.only.IsValid() && has && !n.upToDate.covers(a.asked) // over UDP, a lease looks the same from any node
 	isFormer := has && own.why != "" && (h.client != l.client || h.port < own.port)
-	switch {
-	case a.ending != complete && !has && a.pair.mayBeWithheld(l, n):
-		w.countExcuse("one server has deleted the IPv4 lease, and the other's agent has not reported it")
-	case a.ending != complete && !has && a.pair.isOverdueByJump(l):
-		w.countExcuse("cluster time has jumped forward, so the IPv4 lease is overdue")
-	case a.ending == none && a.pair.ipv4 && n.takesForRunOut(n.witness[l].until):
-		w.countExcuse("a wrong clock of a node has ended the lease, whose last renewal the node lacks")
+	mayBeBehind := a.ending == partial || mayBeAlone
+	switch e := w.excuseWithheldLease(a, l); {
+	case !has && e != "":
+		w.countExcuse(e)
 	case a.ending == none:
 		if a.only.IsValid() && own.why != "" && a.pair.excuseLostLease(l) == "" && !n.answers.IsZero() && a.asked.Sub(n.answers) > longestRefusal {
 			w.judgeSilence(a, l)
 		}
-	case a.ending == partial && !has && (w.mayEndEarly(n.witness[l].until) || n.takesForRunOut(n.witness[l].until)):
-		w.countExcuse("a wrong clock of a node has ended the lease, whose last renewal the node lacks")
-	case (a.ending == partial || mayBeAlone) && isFormer && n.lastComplete.Before(l.skewEnded): // docs/failures.md, Wrong clocks
-		w.countExcuse("a wrong clock has dated a lease of the address, and the node lacks the renewal that corrects this")
-	case a.ending == partial || mayBeAlone:
+	case mayBeBehind && isFormer && n.lastComplete.Before(l.corrected): // the renewal is not delivered to this node
+		w.countExcuse(misdated)
+	case mayBeBehind:
 		w.countCheck(a, l, own)
 		w.compare(a.String(), a.pair, l, a.leases, own)
 	default:

@@ -16,7 +16,7 @@ func (p *pair) noteVisibleLosses() {
 	}
 	for _, l := range p.leases {
 		showsLoss := func(other *lease) bool { return other.givenUp.Equal(l.givenUp) && p.isPlainlyMissing(other) }
-		if !l.givenUp.IsZero() && l.lossSeen.Before(l.givenUp) && slices.ContainsFunc(p.leases, showsLoss) {
+		if l.isGivenUp() && l.lossSeen.Before(l.givenUp) && slices.ContainsFunc(p.leases, showsLoss) {
 			l.lossSeen = time.Now()
 		}
 	}
@@ -32,7 +32,7 @@ func (p *pair) isPlainlyMissing(l *lease) bool {
 
 // owesDoubt reports whether an answer must not deny a lease that the servers have lost. The doubt may end if they get other data again.
 func (p *pair) owesDoubt(l *lease, asked time.Time) bool {
-	isSeen := !l.givenUp.IsZero() && l.lossSeen.After(l.givenUp) && l.lossSeen.Before(asked)
+	isSeen := l.isGivenUp() && l.lossSeen.After(l.givenUp) && l.lossSeen.Before(asked)
 	mayBeBack := p.anyServer(func(s *server) bool { return s.wentBack.After(l.lossSeen) })
 	return isSeen && !mayBeBack && p.world.recovered.Before(l.lossSeen) && !l.mayBeEnded && !p.world.mayEndEarly(l.until)
 }

@@ -100,7 +100,6 @@ func (s *server) goBackTo(old data) {
 	for address, r := range s.records {
 		if before[address] != r {
 			r.since, r.written = time.Now(), time.Now()
-			s.pair.skewed[address] = s.pair.skewed[address] || r.stamp != r.renewed.Unix()
 			s.records[address], r.lease.removed[s] = r, time.Time{}
 		}
 	}
@@ -151,7 +150,7 @@ func (s *server) wipe() {
 		extend(&w.agents[s.index].searching, halfLineFailover)
 	}
 	for _, r := range s.sortedRecords() {
-		r.lease.mayBeEnded, r.lease.wiped = true, time.Now()
+		r.lease.mayBeEnded = true
 		if s.state == paired && time.Since(s.stateSince) < askPause { // its agent may not know yet of the contact
 			r.lease.grantedAgain = s.partner()
 		}
@@ -167,7 +166,7 @@ func (s *server) noteAgentStart() {
 	for _, l := range s.pair.leases {
 		isNextLease := func(next *lease) bool { return next.address == l.address && next.client > l.client }
 		if at := l.removed[s]; at.After(s.delivered) && (!s.cleaned.Before(at) || slices.ContainsFunc(s.pair.leases, isNextLease)) {
-			l.looksLost = true
+			l.isEndUnread = true
 		}
 	}
 }

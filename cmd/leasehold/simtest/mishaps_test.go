@@ -54,13 +54,13 @@ var circumstances = []struct{ name, before, between, after string }{
 var limits = map[string]string{
 	"-then-unread/away":          lostByAll,
 	"-then-unread/forgotten":     lostByAll,
-	"kea-file/cleanup/away":      looksLost,
-	"kea-file/cleanup/forgotten": looksLost,
+	"kea-file/cleanup/away":      isEndUnread,
+	"kea-file/cleanup/forgotten": isEndUnread,
 }
 
 const (
-	lostByAll = "Nobody may notice such a lease if the agent has restarted too"
-	looksLost = "It looks the same if the newest lease was released in that time"
+	lostByAll   = "Nobody may notice such a lease if the agent has restarted too"
+	isEndUnread = "It looks the same if the newest lease was released in that time"
 )
 
 var completeIPv4 = regexp.MustCompile(`IPv4 complete (\d+) of (\d+)(.*)`)

@@ -116,7 +116,7 @@ func (w *world) forgetMissing() (err error) {
 			isSafe = !p.anyServer(func(s *server) bool {
 				isMissing := func(l *lease) bool { return l.inUse() && s.records[l.address].lease != l }
 				return !s.proves() || slices.ContainsFunc(p.leases, isMissing)
-			}) && !slices.ContainsFunc(p.leases, func(l *lease) bool { return l.inUse() && !l.givenUp.IsZero() })
+			}) && !slices.ContainsFunc(p.leases, func(l *lease) bool { return l.inUse() && l.isGivenUp() })
 		})
 		if !isSafe {
 			return errNotNow
@@ -127,12 +127,7 @@ func (w *world) forgetMissing() (err error) {
 		}); err != nil {
 			return err
 		}
-		w.with(func() {
-			w.countEvent(leasesForgotten)
-			if p.anyServer(func(s *server) bool { return s.seemsOverwrittenAt(time.Now()) }) { // the command makes each agent reconnect
-				p.lossReported = time.Now()
-			}
-		})
+		w.with(func() { w.countEvent(leasesForgotten) })
 	}
 	return nil
 }

@@ -22,11 +22,8 @@ import (
 var (
 	update   = flag.Bool("update", false, "write the output of the scenarios into their files")
 	simulate = flag.Duration("simulate", 0, "for how long TestNewSeeds runs, in real time")
-	without  = flag.String("without", unmended, "kinds of fault that TestNewSeeds leaves out, with commas between them")
+	without  = flag.String("without", "", "kinds of fault that TestNewSeeds leaves out, with commas between them")
 )
-
-// unmended are the kinds of fault after which the store breaks promises. testdata/known has a case of each.
-const unmended = "split,emptied,unicast"
 
 // storm is for how long a seed has faults.
 const storm = 10 * time.Minute
@@ -99,7 +96,7 @@ func playSeed(t *testing.T, seed uint64, without ...string) (r simtest.Result) {
 func TestFixedSeeds(t *testing.T) {
 	slowtest.Skip(t)
 	for seed := range uint64(slowtest.Size(3, 10)) {
-		playSeed(t, seed+1, strings.Split(unmended, ",")...)
+		playSeed(t, seed+1)
 	}
 }
 
@@ -120,7 +117,7 @@ func TestNewSeeds(t *testing.T) {
 		t.Logf("%8d %s", counts[kind], kind)
 	}
 	missing := slices.DeleteFunc(simtest.MissingEvents(counts), func(kind string) bool { return slices.Contains(strings.Split(*without, ","), kind) })
-	if len(missing) > 0 && *simulate >= longRun && *without == unmended && seeds > 1 {
+	if len(missing) > 0 && *simulate >= longRun && *without == "" && seeds > 1 {
 		t.Errorf("these never happened: %s", strings.Join(missing, "; "))
 	}
 }

@@ -61,7 +61,6 @@ type world struct {
 	majorities    [3]spell            // by the node that is left out: the other two are well, and reach each other
 	electing      time.Time           // until then the nodes may be replacing their leader
 	nodeTrouble   time.Time           // when the line, disk or power supply of a node last changed, or it was frozen or thawed
-	slowDisk      time.Time           // when a disk was slow for the last time
 	jumped        time.Time           // the same as allDown, if cluster time may have jumped then
 	mayMissOutage bool                // a node's clock was wrong when all nodes were last down
 	mayLag        bool                // the same for the outage before
@@ -73,11 +72,10 @@ type world struct {
 // computer is a machine with its programs and its clock.
 type computer struct {
 	*machine
-	programs    []*program // in the order of their start
-	booted      time.Time
-	clockSet    time.Time    // when its clock was last set; guarded by world.mu
-	behindUntil time.Time    // when its clock was last set after it had been behind; likewise
-	offset      atomic.Int64 // of its wall clock, in nanoseconds
+	programs []*program // in the order of their start
+	booted   time.Time
+	clockSet time.Time    // when its clock was last set; guarded by world.mu
+	offset   atomic.Int64 // of its wall clock, in nanoseconds
 }
 
 func (c *computer) clockOffset() time.Duration { return time.Duration(c.offset.Load()) }

@@ -1,0 +1,101 @@
+package simtest
+
+import (
+	"slices"
+	"time"
+)
+
+// This file works out what the agents must have brought to the cluster, and what they could not read.
+
+// hasDelivered reports whether even the slowest answer that ends now was asked for after the cluster had to have what the server did at t.
+func (s *server) hasDelivered(t time.Time) bool {
+	return t.Before(s.delivered) && time.Since(s.resumed) > bulkPatience && time.Since(t) > bulkPatience+promptly
+}
+
+// hasOffered reports whether a complete answer must have what a server did at t, even if it is the first after an outage of the nodes'
+// processes: that answer waits for the agents (docs/failures.md, After the outage).
+func (w *world) hasOffered(s *server, t, asked time.Time) bool {
+	worksNow := slices.ContainsFunc(w.majorities[:], func(m spell) bool { return m.covers(time.Now()) })
+	isQuiet := asked.Sub(w.nodeTrouble) > halfLineFailover && !slices.ContainsFunc(w.nodes[:], w.mayDetainAgent)
+	return s.writesFile() && worksNow && isQuiet && asked.Sub(t) > offerTime && w.agents[s.index].offering.covers(asked.Add(-failover))
+}
+
+// mayDetainAgent reports whether an agent may wait at a node for longer than answers wait for the agent.
+func (w *world) mayDetainAgent(n *node) bool {
+	isCutOff := func(m *node) bool { return m.process != nil && !w.reaches(n.program, m.program, raftPort, grpcPort) }
+	return n.process != nil && (!n.isWell() || n.disk.Load().delay > wellDisk || slices.ContainsFunc(w.nodes[:], isCutOff))
+}
+
+// isWatchedLive reports whether a server works in its normal state, and the cluster gets its changes as they happen.
+func (s *server) isWatchedLive() bool {
+	isNormal := s.state == paired || (s.state == alone && s.pair.isSingle())
+	return isNormal && s.proves() && !s.hasUndeliveredLoss()
+}
+
+// noteDeliveries notes which of the servers' leases the cluster must have by now.
+func (p *pair) noteDeliveries() {
+	if p.anyServer(func(s *server) bool { return !s.isWatchedLive() }) {
+		p.troubled = time.Now()
+	}
+	for _, l := range p.leases {
+		if l.isOnlyGrantedAgain() {
+			p.world.forgetSightings(l)
+		}
+		l.overwritten = l.overwritten && !p.agreesOn(l)
+	}
+	for _, s := range p.servers {
+		if due := p.world.dueBefore(p.world.agents[s.index]); due.After(s.delivered) && s.writesFile() {
+			s.noteGaps(due)
+			s.noteDelivery(due)
+		}
+	}
+}
+
+// noteGaps notes what an agent could not read between its last delivery and due. It cannot tell a lease whose end it has not read from a lost one
+// (docs/internals/proofs.md, A source in doubt).
+func (s *server) noteGaps(due time.Time) {
+	p := s.pair
+	began := p.world.agents[s.index].since
+	mayHaveMetUnseen := !p.ipv4 && due.Sub(s.delivered) > askPause && p.met.Before(began.Add(askPause)) // docs/internals/lease-ends.md
+	for _, l := range p.leases {
+		l.unseenLoss = l.unseenLoss || mayHaveMetUnseen
+		at := l.removed[s]
+		isReloadedSince := s.reloaded.After(s.delivered) && at.Before(s.reloaded.Add(promptly))
+		isUnread := isReloadedSince || l.isEndUnread
+		if at.After(s.delivered) && isUnread {
+			l.isEndUnread, p.lossReported = true, time.Now()
+		}
+		if began.After(s.delivered) && s.hidesExpiry(l) {
+			p.lossReported = time.Now()
+		}
+	}
+	if s.hasUndeliveredLoss() {
+		p.lossReported = time.Now()
+		isUnlisted := !p.dhcpd && s.state == stopped // an agent cannot list a Kea that is down
+		s.startsAfterLoss = s.startsAfterLoss || isUnlisted
+	}
+}
+
+// hidesExpiry reports whether a delivered DHCPv6 lease has run out, and a cleanup has taken its rows before the agent could read that. It was
+// overdue, so for all that the cluster knows it was renewed and lost.
+func (s *server) hidesExpiry(l *lease) bool {
+	wasDelivered := l.began.Before(s.delivered) && l.until.After(s.delivered)
+	return !s.pair.ipv4 && wasDelivered && !l.released && l.until.Before(s.cleaned)
+}
+
+// noteDelivery notes that the cluster must have all that the server did before due.
+func (s *server) noteDelivery(due time.Time) {
+	if due.Sub(s.delivered) > promptly {
+		s.resumed = time.Now()
+	}
+	s.delivered = due
+	for _, r := range s.records {
+		l := r.lease
+		if r.since.Before(due) && !r.since.Before(l.began) && !s.hasRunOut(r) {
+			l.noteKnown(r.port)
+		}
+		if r.written.Before(due) && s.hasNewest(l) && l.renewalDue.Before(l.renewed) {
+			l.renewalDue = time.Now()
+		}
+	}
+}
