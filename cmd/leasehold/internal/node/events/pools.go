@@ -40,7 +40,7 @@ func (f *follower) addPools() {
 
 func listServers(view *store.View) (servers []server) {
 	for _, s := range view.Sources() {
-		if status, _ := view.Completeness(s.Name); !status.Pushed && (status.Listed || s.LastResync == 0) {
+		if status, _ := view.Proofs(s.Name); !status.Pushed && (status.Listed || s.LastResync == 0) {
 			servers = append(servers, server{s.Name, s.Family == binding.IPv4, status.Listed})
 		}
 	}

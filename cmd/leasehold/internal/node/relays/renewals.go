@@ -44,7 +44,7 @@ func newRenewalCount(view *store.View, tracker *renewals.Tracker) *renewalCount 
 		direct: map[[2]uint32]*renewals.Group{}}
 	for _, s := range view.Sources() {
 		r.hurries = r.hurries || s.Resyncing // a resync changes every lease, and the view keeps the old ones in memory meanwhile
-		if status, _ := view.Completeness(s.Name); len(status.Agents) > 0 {
+		if status, _ := view.Proofs(s.Name); len(status.Agents) > 0 {
 			r.complete[s.Name] = max(status.Complete, status.Seen)
 			r.lacks[s.Name] = slices.ContainsFunc(status.Agents, func(a proof.Agent) bool {
 				away := len(status.Agents) > 1 && !a.Polls && a.Complete < r.complete[s.Name].Add(-store.VouchFor)
