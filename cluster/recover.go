@@ -9,8 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/internal/contract"
@@ -219,7 +219,7 @@ func newPlan(r Recovery, i Inspection) (*storage.RecoveryPlan, error) {
 	if err := r.everyOther(i); err != nil {
 		return nil, err
 	}
-	p := &storage.RecoveryPlan{OldID: i.NodeID, NewID: uuid.NewString(), Address: string(contract.PlaceOfRequest(self).Address())}
+	p := &storage.RecoveryPlan{OldID: i.NodeID, NewID: uuid.New().String(), Address: string(contract.PlaceOfRequest(self).Address())}
 	if r.keepsID {
 		p.NewID = p.OldID
 	}

@@ -8,8 +8,8 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/internal/contract"
@@ -50,7 +50,7 @@ type Restored struct {
 // identity file, and a node refuses to start from such a directory. Errors wrap fsm.ErrCorrupt for a damaged snapshot, fsm.ErrVersion for a
 // snapshot of a newer version, and ErrInvalid for a directory that is not empty or an invalid address.
 func Restore(ctx context.Context, r Restoration, from io.Reader, logger *slog.Logger) (_ Restored, err error) {
-	id := Identity{NodeID: uuid.NewString(), ClusterID: uuid.NewString(), HasLog: true}
+	id := Identity{NodeID: uuid.New().String(), ClusterID: uuid.New().String(), HasLog: true}
 	self := JoinRequest{ID: id.NodeID, Name: r.Name, RaftAddress: r.RaftAddress, GRPCAddress: r.GRPCAddress}
 	if err := contract.CheckRequest(self); err != nil {
 		return Restored{}, fmt.Errorf("restore: %w", err)

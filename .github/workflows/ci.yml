@@ -16,7 +16,7 @@ jobs:
   quick:
     name: verify and make test, without root
     runs-on: ubuntu-24.04
-    container: golang:1.26-bookworm # its protoc has generated the code in proto/
+    container: golang:1.27-bookworm # its protoc has generated the code in proto/
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
@@ -29,7 +29,7 @@ jobs:
     name: all tests, as root
     runs-on: ubuntu-24.04
     container:
-      image: golang:1.26-bookworm # the tests use Debian's Kea, keepalived and bird
+      image: golang:1.27-bookworm # the tests use Debian's Kea, keepalived and bird
       options: --privileged --init # for network namespaces
     timeout-minutes: 120 # nothing is cached, and on two cores make test-all alone takes half an hour
     steps:

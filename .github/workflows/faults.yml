@@ -13,7 +13,7 @@ jobs:
     name: all tests at their whole size, and the long faults
     runs-on: ubuntu-24.04
     container:
-      image: golang:1.26-bookworm # the tests use Debian's Kea, keepalived and bird
+      image: golang:1.27-bookworm # the tests use Debian's Kea, keepalived and bird
       options: --privileged --init # for network namespaces
     timeout-minutes: 120
     steps:
@@ -26,7 +26,7 @@ jobs:
     name: the simulation, with new seeds and its long scenarios
     runs-on: ubuntu-24.04
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --shm-size 1g # for the files of the simulated machines
     timeout-minutes: 180
     steps:

@@ -6,8 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/leasehold/leasehold/cluster/internal/clustertime"
 	"github.com/leasehold/leasehold/cluster/internal/routine"
@@ -142,7 +141,7 @@ func (t *term) notifyCommits(ctx context.Context) {
 // ended first.
 func (t *term) createCluster(ctx context.Context) bool {
 	for t.sm.Settings().ClusterID == "" {
-		s := fsm.Settings{ClusterID: uuid.NewString(), ServerDUID: t.cfg.ServerDUID, CatchUp: t.cfg.CatchUp}
+		s := fsm.Settings{ClusterID: uuid.New().String(), ServerDUID: t.cfg.ServerDUID, CatchUp: t.cfg.CatchUp}
 		if len(s.ServerDUID) == 0 {
 			s.ServerDUID = newServerDUID()
 		}

@@ -7,8 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/leasehold/leasehold/cluster/raftlog"
 )
@@ -87,7 +86,7 @@ func newIdentity(dir string) (Identity, error) {
 	if err := makeDir(dir); err != nil {
 		return Identity{}, fmt.Errorf("make data directory: %w", err)
 	}
-	id := Identity{NodeID: uuid.NewString()}
+	id := Identity{NodeID: uuid.New().String()}
 	return id, SaveIdentity(dir, id)
 }
 

@@ -5,8 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
@@ -60,7 +59,7 @@ func TestIdentityRefuses(t *testing.T) {
 
 func TestIdentityWithLogIsLoaded(t *testing.T) {
 	dir := t.TempDir()
-	want := Identity{NodeID: uuid.NewString(), ClusterID: uuid.NewString(), HasLog: true}
+	want := Identity{NodeID: uuid.New().String(), ClusterID: uuid.New().String(), HasLog: true}
 	errtest.Must(t, SaveIdentity(dir, want))
 	errtest.Must(t, os.WriteFile(filepath.Join(dir, logFile), nil, 0o600))
 	if got, err := LoadIdentity(dir); err != nil || got != want {

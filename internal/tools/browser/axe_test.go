@@ -19,8 +19,8 @@ import (
 
 // The release of axe-core, and the SHA-256 of its axe.min.js.
 const (
-	axeVersion = "4.14.1"
-	axeDigest  = "29348999450cdf2849a8e70b7912fc2da85a849da39c0d0d5394f51d4a9ed95c"
+	axeVersion = "4.14.2"
+	axeDigest  = "4f9b0b180ddb9182920e95d5ae9cf1c4d55b71b9ceacf1d1cf42b06b13de7e34"
 )
 
 // fetchAxe returns the source of axe-core, or nothing if npm cannot fetch it. npm keeps it in its cache, and runs none of it.

@@ -1,6 +1,6 @@
 module github.com/leasehold/leasehold/internal/tools/gotestsum
 
-go 1.26.0
+go 1.27.5
 
 tool gotest.tools/gotestsum
 

@@ -1,6 +1,6 @@
 module github.com/leasehold/leasehold/internal/tools/protogen
 
-go 1.26.0
+go 1.27.5
 
 tool (
 	google.golang.org/grpc/cmd/protoc-gen-go-grpc

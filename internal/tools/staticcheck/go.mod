@@ -1,6 +1,6 @@
 module github.com/leasehold/leasehold/internal/tools/staticcheck
 
-go 1.26.0
+go 1.27.5
 
 tool honnef.co/go/tools/cmd/staticcheck
 
