@@ -64,7 +64,7 @@ func assemble(cfg Config, sm StateMachine, deps Deps, id Identity, revoked *stor
 	})
 
 	n.gate = serving.New(serving.Config{
-		Limits:  serving.Limits{FreshFor: cfg.freshFor(), ReadHold: cfg.ReadHold, MaxStaleness: cfg.MaxStaleness, MaxIsolation: cfg.MaxIsolation},
+		FreshFor: cfg.freshFor(), ReadHold: cfg.ReadHold, MaxStaleness: cfg.MaxStaleness, MaxIsolation: cfg.MaxIsolation,
 		DataDir: cfg.DataDir, HeartbeatTimeout: cfg.HeartbeatTimeout, ElectionTimeout: cfg.ElectionTimeout, ProofInterval: cfg.ProofInterval,
 	}, serving.Deps{
 		Replica: n.replica, Survey: members, Reads: n.reads, Time: n.time, Documents: n.documents, Machine: sm, Logger: log,

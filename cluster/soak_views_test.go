@@ -68,9 +68,9 @@ func (c *clients) watchExpiry() {
 		session.Sequence++
 		address := mayfly(session)
 		begin := time.Now()
-		_, err := c.put(session, []fsm.Change{{Change: binding.Change{Event: binding.Upsert, Binding: binding.Binding{
+		_, err := c.put(session, []fsm.Change{{Event: binding.Upsert, Binding: binding.Binding{
 			Kind: binding.NA, Prefix: address, DUID: []byte{0, 3, 0, 1, 9}, IAID: 1, Preferred: shortLease, Valid: shortLease,
-		}}}}, func() bool { return false })
+		}}}, func() bool { return false })
 		if err != nil {
 			c.t.Errorf("put a binding of %d s: %v", shortLease, err)
 			return false

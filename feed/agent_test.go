@@ -336,7 +336,7 @@ func TestFollowingSource(t *testing.T) {
 	c := &cluster{}
 	next, acked := make(chan int), make(chan uint64, 100)
 	n := &node{cluster: c, ack: func(_ context.Context, sequence uint64) error { acked <- sequence; return nil }}
-	source := &follower{list: list{n: 7}, next: next}
+	source := &follower{n: 7, next: next}
 	a := newAgent(t, testConfig(serve(t, n)), source)
 	done := make(chan error, 1)
 	go func() { done <- a.Run(t.Context()) }()

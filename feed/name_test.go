@@ -34,7 +34,7 @@ func TestHelloNamesTheServer(t *testing.T) {
 		{"", ServerName{}, []string{hostname() + "  0", hostname() + " a 2"}},
 		{"mine", ServerName{"a", 2}, []string{"mine mine 2"}},
 	} {
-		c, source := &cluster{}, &lateName{list: list{n: 10}, name: tc.first, greeted: make(chan struct{}, 2)}
+		c, source := &cluster{}, &lateName{n: 10, name: tc.first, greeted: make(chan struct{}, 2)}
 		var hellos []string
 		config := testConfig(serve(t, &node{cluster: c, hello: func(h *ingestv1.Hello) error {
 			_, err := c.welcome(h.GetEpoch())

@@ -32,7 +32,7 @@ type told struct {
 }
 
 func newTold(n int) *told {
-	return &told{list: list{n: n}, state: make(chan func(context.Context, Sink) error)}
+	return &told{n: n, state: make(chan func(context.Context, Sink) error)}
 }
 
 func (s *told) Run(ctx context.Context, sink Sink) error {

@@ -21,8 +21,8 @@ func drawAnyChange(t *rapid.T) Change {
 	var a [16]byte
 	copy(a[:], octets(16, 16, "address"))
 	a[0] = 0x20
-	c := Change{AgeMS: rapid.Int64().Draw(t, "age")}
-	c.Event = rapid.SampledFrom([]binding.Event{binding.Upsert, binding.Upsert, binding.End, binding.DefineLink, binding.RemoveLink}).Draw(t, "event")
+	c := Change{AgeMS: rapid.Int64().Draw(t, "age"),
+		Event: rapid.SampledFrom([]binding.Event{binding.Upsert, binding.Upsert, binding.End, binding.DefineLink, binding.RemoveLink}).Draw(t, "event")}
 	bits := rapid.IntRange(3, 128).Draw(t, "length")
 	switch c.Event {
 	case binding.DefineLink:
@@ -138,7 +138,7 @@ func FuzzEntry(f *testing.F) {
 	b := newLog(f)
 	s := Session{Source: "kea", Epoch: 1, Sequence: 1}
 	f.Add(b.changes(s, upsert(1), upsert(1), release(2), defineLink("lan", "2001:db8:a::/48", "7")).Data)
-	f.Add(b.changes(s, Change{Change: binding.Change{Event: binding.RemoveLink, Link: &binding.Link{Label: "lan"}}}).Data)
+	f.Add(b.changes(s, Change{Event: binding.RemoveLink, Link: &binding.Link{Label: "lan"}}).Data)
 	f.Add(b.begin(s, true).Data)
 	f.Add(b.end(s).Data)
 	f.Add(b.tick(1000).Data)

@@ -270,7 +270,7 @@ func binary39(n int) []byte {
 }
 
 func TestOctetsOfAnEndWithAClientID(t *testing.T) {
-	end := Change{AgeMS: 500, Change: binding.Change{Event: binding.End, Reason: binding.Released, ClientID: []byte("id")}}
+	end := Change{AgeMS: 500, Event: binding.End, Reason: binding.Released, ClientID: []byte("id")}
 	end.Binding.Prefix, end.Binding.DUID = netip.MustParsePrefix("192.0.2.10/32"), binding.AppendDUID4(nil, 1, []byte{7}, nil)
 	want := unhex(t,
 		"42",          // end, NA, released

@@ -45,7 +45,7 @@ var fixedLogs = []fixedLog{
 		n.send(south, n.upsert(south, loser))
 	}},
 	{"links-stay-during-a-partners-resync", true, func(n *network, a, b, _ *server) {
-		n.send(a, fsm.Change{Change: binding.Change{Event: binding.DefineLink, Link: n.link(a, 0)}})
+		n.send(a, fsm.Change{Event: binding.DefineLink, Link: n.link(a, 0)})
 		n.beginResync(a)
 		n.beginResync(b)
 		n.endResync(a)
@@ -56,7 +56,7 @@ var fixedLogs = []fixedLog{
 		n.send(a, n.upsert(a, l))
 		n.clock += 10_000
 		n.send(b, n.upsert(b, n.plainLease(b, 3, 0)))
-		n.send(a, fsm.Change{Change: binding.Change{Event: binding.End, Reason: binding.Released, Binding: l}, AgeMS: 20_000})
+		n.send(a, fsm.Change{Event: binding.End, Reason: binding.Released, Binding: l, AgeMS: 20_000})
 	}},
 	{"full-contests-concern-the-whole-source", true, func(n *network, a, b, _ *server) {
 		n.contest(4097, a, b)

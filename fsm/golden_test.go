@@ -28,14 +28,14 @@ func address4(n int) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, byte
 func lease4(n int, valid uint32, at, now binding.Time) Change {
 	l := binding.Lease4{Address: address4(n), HardwareType: 1, HardwareAddress: []byte{2, 0, 0, 0, 0, byte(n)}, ClientID: []byte("id"),
 		HostName: []byte("cpe"), RelayAgentInfo: []byte{1, 2, 'e', '1', 2, 1, byte(n)}}
-	c := Change{AgeMS: int64(now - at), Change: binding.Change{Event: binding.Upsert, Binding: binding.Binding{Valid: valid, Stamp: uint32(at / 1000), LinkName: []byte("1")}}}
+	c := Change{AgeMS: int64(now - at), Event: binding.Upsert, Binding: binding.Binding{Valid: valid, Stamp: uint32(at / 1000), LinkName: []byte("1")}}
 	l.Fill(&c.Binding, nil)
 	return c
 }
 
 func subnet4() Change {
-	return Change{Change: binding.Change{Event: binding.DefineLink, Link: &binding.Link{Label: "1", Names: []string{"1"}, Relays: []netip.Addr{address4(1)},
-		Prefixes: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}, Pools: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/25")}}}}
+	return Change{Event: binding.DefineLink, Link: &binding.Link{Label: "1", Names: []string{"1"}, Relays: []netip.Addr{address4(1)},
+		Prefixes: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}, Pools: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/25")}}}
 }
 
 // goldenLog has entries of format level 1, with every event.
@@ -58,7 +58,7 @@ func goldenLog(t testing.TB) map[string]*raft.Log {
 	b.clock += 1500
 	next() // the begin of a resync, which has more fields today
 	entries["4-changes"] = b.changes(next(), upsert(2), release(4), blanked, defineLink("dmz", "2001:db8:d::/64"),
-		Change{Change: binding.Change{Event: binding.RemoveLink, Link: &binding.Link{Label: "dmz"}}})
+		Change{Event: binding.RemoveLink, Link: &binding.Link{Label: "dmz"}})
 	entries["6-tick"] = b.tick(1)
 	return entries
 }

@@ -107,22 +107,22 @@ func upsert(n int) Change {
 		HopCount: 1, Link: netip.MustParseAddr("2001:db8:a::1"), Peer: netip.MustParseAddr("fe80::1"),
 		Options: []byte{0, 18, 0, 2, 'e', byte('0' + n%10), 0, 53, 0, 4, 0, 3, 0, 1},
 	}})
-	return Change{AgeMS: 1000, Change: binding.Change{Event: binding.Upsert, Binding: binding.Binding{
+	return Change{AgeMS: 1000, Event: binding.Upsert, Binding: binding.Binding{
 		Kind: binding.NA, Prefix: address(n), DUID: []byte{0, 1, byte(n >> 8), byte(n)}, IAID: uint32(n), Preferred: 1800, Valid: 3600,
 		Stamp: 17, LinkName: []byte("7"), Chain: chain, Options: []byte{0, 39, 0, 1, 0},
-	}}}
+	}}
 }
 
 // release is news that client n has given its address back.
 func release(n int) Change {
 	c := upsert(n)
-	return Change{AgeMS: 500, Change: binding.Change{Event: binding.End, Reason: binding.Released,
-		Binding: binding.Binding{Kind: binding.NA, Prefix: c.Binding.Prefix, DUID: c.Binding.DUID, IAID: c.Binding.IAID}}}
+	return Change{AgeMS: 500, Event: binding.End, Reason: binding.Released,
+		Binding: binding.Binding{Kind: binding.NA, Prefix: c.Binding.Prefix, DUID: c.Binding.DUID, IAID: c.Binding.IAID}}
 }
 
 func defineLink(label string, prefix string, names ...string) Change {
-	return Change{Change: binding.Change{Event: binding.DefineLink, Link: &binding.Link{
-		Label: label, Names: names, Prefixes: []netip.Prefix{netip.MustParsePrefix(prefix)}, Relays: []netip.Addr{netip.MustParseAddr("2001:db8:a::1")}}}}
+	return Change{Event: binding.DefineLink, Link: &binding.Link{
+		Label: label, Names: names, Prefixes: []netip.Prefix{netip.MustParsePrefix(prefix)}, Relays: []netip.Addr{netip.MustParseAddr("2001:db8:a::1")}}}
 }
 
 func address(n int) netip.Prefix {
@@ -246,7 +246,7 @@ func drawChanges(t *rapid.T) []Change {
 			c = defineLink(rapid.SampledFrom([]string{"x", "y"}).Draw(t, "label"),
 				rapid.SampledFrom([]string{"2001:db8:a::/48", "2001:db8:a::/64", "2001:db8:b::/48"}).Draw(t, "prefix"), "7")
 		case 3:
-			c = Change{Change: binding.Change{Event: binding.RemoveLink, Link: &binding.Link{Label: rapid.SampledFrom([]string{"x", "y"}).Draw(t, "label")}}}
+			c = Change{Event: binding.RemoveLink, Link: &binding.Link{Label: rapid.SampledFrom([]string{"x", "y"}).Draw(t, "label")}}
 		case 4:
 			c.Binding.Chain, c.Binding.LinkName = nil, nil
 		case 5:

@@ -132,7 +132,7 @@ func (n *network) upsert(s *server, b binding.Binding) fsm.Change {
 	if !s.stampless {
 		b.Stamp = uint32(b.LastTransaction / 1000)
 	}
-	return fsm.Change{Change: binding.Change{Event: binding.Upsert, Binding: b}, AgeMS: int64(n.clock - b.LastTransaction)}
+	return fsm.Change{Event: binding.Upsert, Binding: b, AgeMS: int64(n.clock - b.LastTransaction)}
 }
 
 func (s *server) nextBatch() fsm.Session {
@@ -193,7 +193,7 @@ func (n *network) end(s *server) {
 		return
 	}
 	b := pick(n, s.leases...)
-	c := fsm.Change{Change: binding.Change{Event: binding.End, Binding: b}, AgeMS: pick[int64](n, 0, 0, 0, 4000)}
+	c := fsm.Change{Event: binding.End, Binding: b, AgeMS: pick[int64](n, 0, 0, 0, 4000)}
 	c.Reason = pick(n, binding.Released, binding.Released, binding.Deleted, binding.Deleted, binding.Expired, binding.Declined)
 	if c.Reason == binding.Declined {
 		c.Binding.DUID = nil
@@ -251,7 +251,7 @@ func (n *network) beginResync(s *server) {
 	s.resyncing = true
 	var links []fsm.Change
 	for _, l := range s.links {
-		links = append(links, fsm.Change{Change: binding.Change{Event: binding.DefineLink, Link: l}})
+		links = append(links, fsm.Change{Event: binding.DefineLink, Link: l})
 	}
 	n.send(s, links...)
 }

@@ -279,7 +279,7 @@ func (n *network) manyLinks() {
 		for name := range 700 {
 			l.Names = append(l.Names, fmt.Sprint(i, "-", name))
 		}
-		n.send(s, fsm.Change{Change: binding.Change{Event: binding.DefineLink, Link: l}})
+		n.send(s, fsm.Change{Event: binding.DefineLink, Link: l})
 	}
 	n.resync(s)
 	for range 5 {

@@ -169,10 +169,10 @@ func busyLog(t *testing.T, size int) *workload {
 	})
 	links4 := s.each(func(i int) Change {
 		p := []netip.Prefix{prefix(fmt.Sprintf("10.%d.%d.0/24", i>>8, i&255))}
-		return Change{Change: binding.Change{Event: binding.DefineLink, Link: &binding.Link{Label: fmt.Sprint(i), Prefixes: p, Pools: p}}}
+		return Change{Event: binding.DefineLink, Link: &binding.Link{Label: fmt.Sprint(i), Prefixes: p, Pools: p}}
 	})
 	leases4 := s.each(func(i int) Change {
-		c := Change{Change: binding.Change{Event: binding.Upsert, Binding: binding.Binding{Valid: 3600, Stamp: 17}}}
+		c := Change{Event: binding.Upsert, Binding: binding.Binding{Valid: 3600, Stamp: 17}}
 		l := binding.Lease4{Address: netip.AddrFrom4([4]byte{10, byte(i >> 8), byte(i), 9}), HardwareType: 1, HardwareAddress: fmt.Append(nil, i)}
 		l.Fill(&c.Binding, nil)
 		return c

@@ -107,7 +107,7 @@ func (g *Guard) settle(c *call, by audit.Who, on string, why *refusal) error {
 // RefusedConnection writes an audit record for a connection that package mtls refused during the handshake. Use it as
 // mtls.Config.Refused.
 func (g *Guard) RefusedConnection(port mtls.Port, peer net.Addr, why error) {
-	c := call{rule: rule{action: audit.Connect}, port: port, addr: peer}
+	c := call{action: audit.Connect, port: port, addr: peer}
 	g.write(&c, audit.Record{Who: c.caller(), On: string(port), Err: why, Refused: true})
 }
 

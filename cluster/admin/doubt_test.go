@@ -31,9 +31,9 @@ func TestListsOfADatabaseGetAdvice(t *testing.T) {
 func TestAnAwaitedAgentIsListedWithoutAReport(t *testing.T) {
 	var p adminv1.Source
 	addServers(&p, &proof.Status{Waits: []string{"away", "reconnects"}, Agents: []proof.Agent{
-		{Record: proof.Record{Agent: "away", Runs: true, Complete: 1000}},
-		{Record: proof.Record{Agent: "covered", Runs: true, Complete: 1000}},
-		{Record: proof.Record{Agent: "reconnects", Runs: true, Complete: 60_000}},
+		{Agent: "away", Runs: true, Complete: 1000},
+		{Agent: "covered", Runs: true, Complete: 1000},
+		{Agent: "reconnects", Runs: true, Complete: 60_000},
 	}}, 61_000)
 	if got := p.GetAgents(); len(got) != 1 || got[0].GetInstance() != "away" || got[0].GetReportAgeMs() != 60_000 {
 		t.Errorf("listed %v, want only the agent that has been away for a minute", got)
@@ -41,7 +41,7 @@ func TestAnAwaitedAgentIsListedWithoutAReport(t *testing.T) {
 }
 
 func TestAnAgentThatReadsTheFileIsNotToldToReadIt(t *testing.T) {
-	if got := proofLimit(&proof.Status{Agents: []proof.Agent{{Record: proof.Record{Agent: "a", Polls: true, Partner: proof.Updated}}}},
+	if got := proofLimit(&proof.Status{Agents: []proof.Agent{{Agent: "a", Polls: true, Partner: proof.Updated}}},
 		&adminv1.Source{Ipv4: true, Agents: []*adminv1.Agent{{Instance: "a", Connected: true, ReadsChanges: true}}}); got != "" {
 		t.Error(got)
 	}

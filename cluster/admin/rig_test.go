@@ -194,8 +194,8 @@ func chain(link string, relayID, remoteID string) binding.Chain {
 
 // has is an upsert of a binding with an hour to live.
 func has(kind binding.Kind, prefix, duid string, c binding.Chain) fsm.Change {
-	return fsm.Change{Change: binding.Change{Event: binding.Upsert, Binding: binding.Binding{Kind: kind, Prefix: netip.MustParsePrefix(prefix),
-		DUID: []byte(duid), IAID: 9, Preferred: 1800, Valid: 3600, Chain: c}}}
+	return fsm.Change{Event: binding.Upsert, Binding: binding.Binding{Kind: kind, Prefix: netip.MustParsePrefix(prefix),
+		DUID: []byte(duid), IAID: 9, Preferred: 1800, Valid: 3600, Chain: c}}
 }
 
 // list is every binding that the call lists, and the view's index.

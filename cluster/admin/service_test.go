@@ -278,7 +278,7 @@ func TestSourcesAndLinks(t *testing.T) {
 	g := newGroup(t, 1)
 	l := &binding.Link{Label: "lan", Names: []string{"5"}, Relays: nil}
 	l.Prefixes = append(l.Prefixes, has(binding.PD, "2001:db8:1::/64", "x", nil).Binding.Prefix)
-	g.propose("kea", 77, fsm.Change{Change: binding.Change{Event: binding.DefineLink, Link: l}}, has(binding.NA, "2001:db8:1::a/128", "alice", nil),
+	g.propose("kea", 77, fsm.Change{Event: binding.DefineLink, Link: l}, has(binding.NA, "2001:db8:1::a/128", "alice", nil),
 		has(binding.NA, "2001:db8:1::b/128", "bob", nil), has(binding.NA, "2001:db8:9::b/128", "carol", nil))
 	ctx := patient(t)
 	s, err := g.at(0).Sources(ctx, &adminv1.SourcesRequest{})

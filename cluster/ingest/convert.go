@@ -23,10 +23,10 @@ func (c *converter) upsert(l *ingestv1.Lease, held int64) (fsm.Change, *changeEr
 	if bad != nil {
 		return fsm.Change{}, bad
 	}
-	out := fsm.Change{AgeMS: age(l.GetAgeMs(), held), Change: binding.Change{Event: binding.Upsert, Binding: binding.Binding{
+	out := fsm.Change{AgeMS: age(l.GetAgeMs(), held), Event: binding.Upsert, Binding: binding.Binding{
 		Kind: kind, Prefix: prefix, DUID: l.GetDuid(), IAID: l.GetIaid(), Preferred: min(l.GetPreferred(), l.GetValid()), Valid: l.GetValid(),
 		Stamp: l.GetStamp(), LinkName: c.keep(l.GetLinkName()), Options: l.GetOptions(),
-	}}}
+	}}
 	b := &out.Binding
 	vpn, bad := c.chain(b, l)
 	if bad != nil || !vpn {
@@ -115,8 +115,8 @@ func end(e *ingestv1.End, held int64) (fsm.Change, *changeError) {
 		return fsm.Change{}, bad
 	}
 	reason, bad := parseReason(e.GetReason())
-	return fsm.Change{AgeMS: age(e.GetAgeMs(), held), Change: binding.Change{Event: binding.End, Reason: reason,
-		Binding: binding.Binding{Kind: kind, Prefix: prefix, DUID: e.GetDuid(), IAID: e.GetIaid(), Stamp: e.GetStamp()}}}, bad
+	return fsm.Change{AgeMS: age(e.GetAgeMs(), held), Event: binding.End, Reason: reason,
+		Binding: binding.Binding{Kind: kind, Prefix: prefix, DUID: e.GetDuid(), IAID: e.GetIaid(), Stamp: e.GetStamp()}}, bad
 }
 
 func parseReason(r ingestv1.Reason) (binding.State, *changeError) {

@@ -21,8 +21,8 @@ func (c *converter) upsert4(in *ingestv1.Lease4, held int64) (fsm.Change, *chang
 	if err := l.Validate(); err != nil {
 		return fsm.Change{}, &changeError{field: "upsert4", err: err}
 	}
-	out := fsm.Change{AgeMS: age(in.GetAgeMs(), held), Change: binding.Change{Event: binding.Upsert,
-		Binding: binding.Binding{Valid: in.GetValid(), Stamp: in.GetStamp(), LinkName: c.keep(in.GetLinkName())}}}
+	out := fsm.Change{AgeMS: age(in.GetAgeMs(), held), Event: binding.Upsert,
+		Binding: binding.Binding{Valid: in.GetValid(), Stamp: in.GetStamp(), LinkName: c.keep(in.GetLinkName())}}
 	b := &out.Binding
 	c.octets = l.Fill(b, c.octets)
 	return out, nil
@@ -33,7 +33,7 @@ func (c *converter) end4(in *ingestv1.End4, held int64) (fsm.Change, *changeErro
 	if bad != nil {
 		return fsm.Change{}, bad
 	}
-	out := fsm.Change{AgeMS: age(in.GetAgeMs(), held), Change: binding.Change{Event: binding.End}}
+	out := fsm.Change{AgeMS: age(in.GetAgeMs(), held), Event: binding.End}
 	start := len(c.octets)
 	c.octets = binding.AppendDUID4(c.octets, l.HardwareType, l.HardwareAddress, l.ClientID)
 	out.Binding = binding.Binding{Prefix: netip.PrefixFrom(l.Address, 32), DUID: c.octets[start:len(c.octets):len(c.octets)], Stamp: in.GetStamp()}

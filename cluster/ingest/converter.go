@@ -134,9 +134,9 @@ func (c *converter) change(x *ingestv1.Change, held int64) (fsm.Change, *changeE
 		return c.end4(x.End4, held)
 	case *ingestv1.Change_DefineLink:
 		l, bad := defineLink(x.DefineLink)
-		return fsm.Change{Change: binding.Change{Event: binding.DefineLink, Link: l}}, bad
+		return fsm.Change{Event: binding.DefineLink, Link: l}, bad
 	case *ingestv1.Change_RemoveLink:
-		return fsm.Change{Change: binding.Change{Event: binding.RemoveLink, Link: &binding.Link{Label: x.RemoveLink}}}, nil
+		return fsm.Change{Event: binding.RemoveLink, Link: &binding.Link{Label: x.RemoveLink}}, nil
 	}
 	return fsm.Change{}, newChangeError("change", "want one of upsert, end, upsert4, end4, define_link and remove_link")
 }

@@ -17,7 +17,7 @@ func TestAHostIsReplacedOnlyWhenAllServersHaveAnAgent(t *testing.T) {
 		var known []proof.Agent
 		var sessions []*localSession
 		for word := range strings.FieldsSeq(agents) {
-			a := proof.Agent{Record: proof.Record{Agent: word[:1], Complete: 1}, MayBeRenamed: word[1:] == "?"}
+			a := proof.Agent{Agent: word[:1], Complete: 1, MayBeRenamed: word[1:] == "?"}
 			servers := 0
 			if a.Agent < "a" {
 				a.Host, servers = "pod", 2+strings.Count(word, "H")
@@ -41,7 +41,7 @@ func TestARenamedServerNeedsNoCountOfItsPartners(t *testing.T) {
 		var known []proof.Agent
 		var sessions []*localSession
 		for word := range strings.FieldsSeq(agents) {
-			a := proof.Agent{Record: proof.Record{Agent: word[:1], Complete: 1}, MayBeRenamed: word[2:] != "+"}
+			a := proof.Agent{Agent: word[:1], Complete: 1, MayBeRenamed: word[2:] != "+"}
 			a.Host = word[1:2]
 			if known = append(known, a); !a.MayBeRenamed {
 				sessions = append(sessions, &localSession{hello: a.Agent, server: serverName{servers: 3}})
@@ -54,7 +54,7 @@ func TestARenamedServerNeedsNoCountOfItsPartners(t *testing.T) {
 }
 
 func TestServerCannotTakeItsPartnersName(t *testing.T) {
-	known := []proof.Agent{{Record: proof.Record{Agent: "primary"}, Host: "one"}, {Record: proof.Record{Agent: "secondary"}, Host: "two"}}
+	known := []proof.Agent{{Agent: "primary", Host: "one"}, {Agent: "secondary", Host: "two"}}
 	for _, tc := range []struct{ host, asks, want string }{
 		{"one", "secondary", "primary"}, {"one", "primary", ""}, {"one", "other", ""}, {"new", "secondary", ""},
 	} {

@@ -45,8 +45,7 @@ func refusal(sequence uint64, err error) error {
 	s := status.New(codes.InvalidArgument, fmt.Sprintf("batch %d: %v", sequence, err))
 	info := &errdetails.ErrorInfo{Reason: reasonInvalidChange, Domain: errorDomain,
 		Metadata: map[string]string{"sequence": strconv.FormatUint(sequence, 10)}}
-	var c *changeError
-	if errors.As(err, &c) {
+	if c, ok := errors.AsType[*changeError](err); ok {
 		info.Metadata["change"], info.Metadata["field"] = strconv.Itoa(c.change), c.field
 	}
 	if d, errDetails := s.WithDetails(info); errDetails == nil {

@@ -55,7 +55,7 @@ func handshake(ctx context.Context, c *Conn) (net.Conn, credentials.AuthInfo, er
 	if c.Clear() {
 		level = credentials.NoSecurity
 	}
-	return c, AuthInfo{CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: level}, Conn: c}, nil
+	return c, AuthInfo{SecurityLevel: level, Conn: c}, nil
 }
 
 // Info returns "tls" as the security protocol.

@@ -126,8 +126,8 @@ func (c *CommitNotifier) Run(ctx context.Context) error {
 // send sends the commit index to one follower. A follower that refuses or does not answer is unsubscribed until the next Follow.
 func (c *CommitNotifier) send(id raft.ServerID, f *follower, index uint64) {
 	req := &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.leader.ID), Addr: []byte(c.leader.Address)},
-		Term:      c.leader.Term, PrevLogEntry: index, PrevLogTerm: c.leader.Term, LeaderCommitIndex: index,
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.leader.ID), Addr: []byte(c.leader.Address),
+		Term: c.leader.Term, PrevLogEntry: index, PrevLogTerm: c.leader.Term, LeaderCommitIndex: index,
 	}
 	var resp raft.AppendEntriesResponse
 	err := c.link.AppendEntries(id, f.addr, req, &resp)

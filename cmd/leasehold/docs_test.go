@@ -44,8 +44,8 @@ func TestPolicyPage(t *testing.T) {
 	text, err := os.ReadFile("../../docs/details/policy.md")
 	errtest.Must(t, err)
 	typ := reflect.TypeFor[config.Requestor]()
-	for i := range typ.NumField() {
-		if key := typ.Field(i).Tag.Get("yaml"); !strings.Contains(string(text), "`"+key+"`") {
+	for field := range typ.Fields() {
+		if key := field.Tag.Get("yaml"); !strings.Contains(string(text), "`"+key+"`") {
 			t.Errorf("docs/details/policy.md says nothing of %s", key)
 		}
 	}

@@ -119,7 +119,7 @@ func metricLines() (out []string) {
 	for _, desc := range slices.Concat(node.descs, agent.descs, routerMetrics().descs) {
 		m := pattern.FindStringSubmatch(desc)
 		out = append(out, "metric "+m[1])
-		for _, label := range strings.Split(m[2]+","+m[3], ",") {
+		for label := range strings.SplitSeq(m[2]+","+m[3], ",") {
 			if label != "" {
 				out = append(out, fmt.Sprintf("metric %s{%s}", m[1], label))
 			}

@@ -41,7 +41,7 @@ type scripted struct {
 func newScripted(t *testing.T) *scripted {
 	source, err := New(Config{IPv4: true, Leases: filepath.Join(t.TempDir(), "leases")})
 	errtest.Must(t, err)
-	s := &scripted{Sink: leasetest.NewSink(time.Time{}), looker: looker{Source: source, t: t}, bell: make(handBell)}
+	s := &scripted{Sink: leasetest.NewSink(time.Time{}), Source: source, t: t, bell: make(handBell)}
 	source.newBell = func() bell { return s.bell }
 	s.follower = &follower{source: source, sink: s, resyncDue: true}
 	s.write(s.config.Leases, line4(8))

@@ -90,9 +90,7 @@ func subnet(id int, prefix string, members map[string]any) map[string]any {
 		"id": id, "subnet": prefix + "/64", "pools": []any{map[string]any{"pool": prefix + "1:0/112"}},
 		"pd-pools": []any{map[string]any{"prefix": fmt.Sprintf("2001:db8:a%03x::", id), "prefix-len": 48, "delegated-len": 64}},
 	}
-	for name, value := range members {
-		s[name] = value
-	}
+	maps.Copy(s, members)
 	return s
 }
 

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"os"
 	"strconv"
@@ -311,9 +312,7 @@ func (s *scene) operator() {
 	s.Helper()
 	lease := func(i int, members map[string]any) map[string]any {
 		l := map[string]any{"subnet-id": 1, "ip-address": fmt.Sprintf("2001:db8:1001::2:%x", i), "duid": fmt.Sprintf("00:03:00:01:0a:00:00:00:00:%02x", i), "iaid": 4294967295 - i}
-		for name, value := range members {
-			l[name] = value
-		}
+		maps.Copy(l, members)
 		return l
 	}
 	prefix := map[string]any{"type": "IA_PD", "ip-address": "2001:db8:a001:fff0::", "prefix-len": 60, "user-context": map[string]any{"operator": "a,b&c\u00e9"}}

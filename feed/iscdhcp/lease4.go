@@ -33,7 +33,7 @@ func (p *recordParser) lease4(address token) {
 		p.problem(newLineError(address, errAddress4, ""))
 		return
 	}
-	r := reader4{parser: p, lease: lease{prefix: netip.PrefixFrom(a, a.BitLen()), v4: &block4{Lease4: binding.Lease4{Address: a}}, status: free}}
+	r := reader4{parser: p, prefix: netip.PrefixFrom(a, a.BitLen()), v4: &block4{Address: a}, status: free}
 	for {
 		s, ok := p.statement()
 		switch {

@@ -171,8 +171,7 @@ func decode(octets []byte, into any, strict bool) error {
 
 // jsonError converts an error of encoding/json to a *fieldError that names the member.
 func jsonError(err error) error {
-	var mistyped *json.UnmarshalTypeError
-	if errors.As(err, &mistyped) {
+	if mistyped, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return newFieldError(strings.TrimPrefix(strings.TrimPrefix(mistyped.Field, "keyObject."), "key4Object."), "a JSON %s, want %s", mistyped.Value, kindOf(mistyped.Type.String()))
 	}
 	if name, is := strings.CutPrefix(err.Error(), "json: unknown field "); is {

@@ -36,7 +36,7 @@ func (p *sender) resend(ctx context.Context) error {
 	s := p.source
 	if s.config.Resync && len(s.pending) == 0 && !s.begun && !s.ended {
 		s.begun, s.resyncs = true, 1
-		s.pending = append(s.pending, item{line: line{verb: begin, links: s.config.Links}, nth: 1})
+		s.pending = append(s.pending, item{verb: begin, links: s.config.Links, nth: 1})
 	}
 	for i := range s.pending {
 		if err := p.send(ctx, &s.pending[i]); err != nil {
@@ -204,7 +204,7 @@ func (p *sender) end(ctx context.Context, err error) error {
 		p.abandonResync("the input has no lines")
 	default:
 		s.begun = false
-		return p.push(ctx, item{line: line{verb: complete}})
+		return p.push(ctx, item{verb: complete})
 	}
 	return nil
 }

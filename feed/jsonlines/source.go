@@ -226,5 +226,5 @@ func (s *Source) input(octets []byte, long bool, number int) input {
 		}
 		return refuse(field, fmt.Errorf("%w: %w, and the lines before are of the other family: feed each under a source name of its own", ErrLine, feed.ErrOtherFamily))
 	}
-	return input{item: item{line: parsed, number: number, unix: parsed.at.unix(s.now().UnixMilli())}}
+	return input{line: parsed, number: number, unix: parsed.at.unix(s.now().UnixMilli())}
 }

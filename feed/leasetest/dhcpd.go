@@ -96,7 +96,7 @@ func ReadDHCPD(text string, now time.Time) (map[netip.Prefix]DHCPDLease, error) 
 			cltt, _ = time.Parse("2006/01/02 15:04:05;", rest[2:])
 		} else if m := dhcpdAddr.FindStringSubmatch(line); m != nil {
 			at.address = m[1]
-			s = dhcpdState{DHCPDLease: DHCPDLease{Kind: at.kind, DUID: at.key[4:], IAID: binary.LittleEndian.Uint32([]byte(at.key)), Transaction: cltt, Set: map[string]string{}}}
+			s = dhcpdState{Kind: at.kind, DUID: at.key[4:], IAID: binary.LittleEndian.Uint32([]byte(at.key)), Transaction: cltt, Set: map[string]string{}}
 		} else if line == "  }" {
 			last[at] = s
 		} else if m := dhcpdLine.FindStringSubmatch(line); m != nil {

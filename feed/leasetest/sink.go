@@ -3,6 +3,7 @@ package leasetest
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"sync"
 	"time"
@@ -165,9 +166,7 @@ func (s *Sink) Seen() Seen {
 
 func (s *Sink) seen() Seen {
 	leases := make(map[netip.Prefix]Lease, len(s.leases))
-	for key, l := range s.leases {
-		leases[key] = l
-	}
+	maps.Copy(leases, s.leases)
 	return Seen{leases, append([]*ingestv1.Link(nil), s.links...), append([]*ingestv1.End(nil), s.ends...), append([]string(nil), s.steps...), s.resyncs, s.begun}
 }
 

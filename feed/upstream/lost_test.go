@@ -26,9 +26,9 @@ func TestWhatAServerMayHaveLost(t *testing.T) {
 		known := newTable(10)
 		for i, client := range tc.clients {
 			p := keyOf(netip.PrefixFrom(netip.AddrFrom16([16]byte{0x20, 1, 15: byte(i)}), 128), false)
-			known.entries[p] = entry{client: client, lease: lease{last: int64(i + 1), valid: 3600}, resync: 1, run: 1}
+			known.entries[p] = entry{client: client, last: int64(i + 1), valid: 3600, resync: 1, run: 1}
 		}
-		known.entries[keyOf(netip.MustParsePrefix("2001:db8::/56"), true)] = entry{client: 9, lease: lease{last: 5, valid: 3600}, resync: 2}
+		known.entries[keyOf(netip.MustParsePrefix("2001:db8::/56"), true)] = entry{client: 9, last: 5, valid: 3600, resync: 2}
 		if got := known.released(2, tc.proofs); len(got) != tc.want {
 			t.Errorf("%s: %v, want %d", name, got, tc.want)
 		}

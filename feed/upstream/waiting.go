@@ -85,13 +85,13 @@ func (t *changeWriter) answered(query int, asked time.Time, err error) error {
 	failing := &t.source.failing[query]
 	switch {
 	case err == nil || allAttempts(err, hasStatus(dhcpv6.StatusNotConfigured)): // a link that the server does not have has no leases
-		t.progress[query], *failing = progress{moment: moment{at: asked}}, time.Time{}
+		t.progress[query], *failing = progress{at: asked}, time.Time{}
 	case allAttempts(err, unreachable) && !slices.ContainsFunc(t.progress, func(p progress) bool { return p.following }):
 		*failing = time.Time{}
 	case failing.IsZero():
 		*failing = asked
 	case asked.Sub(*failing) >= longestWait:
-		t.progress[query] = progress{moment: moment{at: asked.Add(-longestWait)}}
+		t.progress[query] = progress{at: asked.Add(-longestWait)}
 	}
 	t.wakeFlush() // for the proof
 	return t.sendDueEnds()

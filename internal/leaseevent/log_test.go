@@ -7,7 +7,7 @@ import (
 )
 
 func sample(index uint64, kind Kind) Event {
-	return Event{Position: Position{Clock: 1e12, Index: index}, Kind: kind, Reason: "line", Source: "kea", Prefix: netip.MustParsePrefix("2001:db8:1::/56"),
+	return Event{Clock: 1e12, Index: index, Kind: kind, Reason: "line", Source: "kea", Prefix: netip.MustParsePrefix("2001:db8:1::/56"),
 		Delegated: true, Time: 1e12 - 5, Valid: 7200, DUID: []byte{0, 3}, Chain: make([]byte, 100), Options: []byte{1},
 		LeftOut: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}}
 }

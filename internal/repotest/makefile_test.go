@@ -46,7 +46,7 @@ func packagesOf(command string) (packages []string) {
 	if m := folderFlag.FindStringSubmatch(command); m != nil {
 		folder = m[1]
 	}
-	for _, word := range strings.Fields(command) {
+	for word := range strings.FieldsSeq(command) {
 		if strings.HasPrefix(word, "./") {
 			packages = append(packages, path.Join(folder, word))
 		}

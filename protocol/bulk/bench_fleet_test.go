@@ -120,8 +120,8 @@ func readFleet(c net.Conn, applied []atomic.Int64, missing *sync.WaitGroup) (lat
 		if err != nil {
 			return late
 		}
-		if i := bytes.Index(frame, []byte("client")); i >= 0 {
-			late = append(late, time.Duration(time.Now().UnixNano()-applied[binary.BigEndian.Uint32(frame[i+6:])].Load()))
+		if _, after, ok := bytes.Cut(frame, []byte("client")); ok {
+			late = append(late, time.Duration(time.Now().UnixNano()-applied[binary.BigEndian.Uint32(after)].Load()))
 			missing.Done()
 		}
 		_, _ = in.Discard(len(frame)) // these octets were peeked

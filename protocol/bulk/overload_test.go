@@ -153,7 +153,7 @@ func (o *overloaded) holds(relay int) map[netip.Addr]held {
 // watches has a requestor keep a table by requestor.Watch, which is slow at times, until it hears of the last client.
 func (o *overloaded) watches(ctx context.Context, random *rand.Rand, relay int) (table map[netip.Addr]held, ended int, err error) {
 	from := uint32(nowBase - 1)
-	q := subscriber.ActiveQuery{Query: subscriber.Query{StartTime: &from}, Table: subscriber.NewReplica(0)}
+	q := subscriber.ActiveQuery{StartTime: &from, Table: subscriber.NewReplica(0)}
 	last := "the end 1"
 	if relay >= 0 {
 		q.Type, q.RelayID, last = dhcpv6.QueryByRelayID, []byte("relay-"+strconv.Itoa(relay)), "the end "+strconv.Itoa(relay)

@@ -78,7 +78,7 @@ func (s *Server) recordConnection(from querylog.From, end querylog.End, reason s
 	if len(reason) > maxReason {
 		reason = strings.Clone(reason[:maxReason])
 	}
-	s.config().Queries.Add(from, &querylog.Outcome{Query: querylog.Query{Kind: querylog.Connection, IPv4: s.ipv4}, End: end, Reason: reason, Last: time.Now()})
+	s.config().Queries.Add(from, &querylog.Outcome{Kind: querylog.Connection, IPv4: s.ipv4, End: end, Reason: reason, Last: time.Now()})
 }
 
 // recordTurnedAway writes to the log of queries that a connection was not admitted. The log of a server that stops has no

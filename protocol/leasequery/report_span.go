@@ -26,7 +26,7 @@ type spanReporter struct {
 func newSpanReporter(e *Engine, f *filter, asked span, relayData bool) *spanReporter {
 	f.now = f.view.Clock()
 	span := asked.toChanges(f.now)
-	return &spanReporter{changeReporter: changeReporter{filter: f, lastChange: span.to}, engine: e, span: span, relayData: relayData}
+	return &spanReporter{filter: f, lastChange: span.to, engine: e, span: span, relayData: relayData}
 }
 
 // next returns the next report about the selected clients, or nil if the answer must end. outdated is true if the answer must end early. This

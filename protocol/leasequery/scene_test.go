@@ -81,10 +81,10 @@ func drawScene(t *rapid.T) *scene {
 const questions = 25
 
 func (s *scene) drawBinding(t *rapid.T) {
-	h := held{opts: map[int]string{}}
-	h.Link = rapid.SampledFrom(s.links).Draw(t, "link").ID
-	h.DUID = rapid.SampledFrom(poolDUIDs).Draw(t, "duid")
-	h.Kind = rapid.SampledFrom([]binding.Kind{binding.NA, binding.TA, binding.PD}).Draw(t, "kind")
+	h := held{opts: map[int]string{},
+		Link: rapid.SampledFrom(s.links).Draw(t, "link").ID,
+		DUID: rapid.SampledFrom(poolDUIDs).Draw(t, "duid"),
+		Kind: rapid.SampledFrom([]binding.Kind{binding.NA, binding.TA, binding.PD}).Draw(t, "kind")}
 	if h.Kind == binding.PD {
 		h.Prefix = rapid.SampledFrom(poolPDs).Draw(t, "delegated")
 	} else {

@@ -109,9 +109,8 @@ var relayAddr = netip.MustParseAddrPort("[2001:db8:ffff::1]:1024")
 
 // lease is a binding of 3,600 seconds preferred and 7,200 valid whose client spoke 100 seconds ago.
 func lease(link binding.LinkID, kind binding.Kind, prefix, duid string, change ...func(*leasequerytest.Binding)) leasequerytest.Binding {
-	b := leasequerytest.Binding{Link: link, DUID: duid, Entry: binding.Entry{
-		Kind: kind, Prefix: leasequerytest.Prefix(prefix), IAID: 1, Preferred: 3600, Valid: 7200, LastTransaction: now - 100_000, Source: 1,
-	}}
+	b := leasequerytest.Binding{Link: link, DUID: duid,
+		Kind: kind, Prefix: leasequerytest.Prefix(prefix), IAID: 1, Preferred: 3600, Valid: 7200, LastTransaction: now - 100_000, Source: 1}
 	for _, f := range change {
 		f(&b)
 	}

@@ -139,7 +139,7 @@ func (t *table) record(a netip.Addr) *Record {
 		e = t.order.Back()
 		r := e.Value.(*Record)
 		delete(t.byAddress, r.Address)
-		*r = Record{From: From{Address: a}, Outcomes: r.Outcomes[:0]}
+		*r = Record{Address: a, Outcomes: r.Outcomes[:0]}
 		t.byAddress[a] = e
 	}
 	t.order.MoveToFront(e)

@@ -14,13 +14,13 @@ func address(i int) netip.Addr {
 
 func TestStrangersAndTrialsDisplaceNoRelay(t *testing.T) {
 	l := New()
-	answered := Outcome{Query: Query{Kind: Bulk}, End: Complete}
+	answered := Outcome{Kind: Bulk, End: Complete}
 	for i := range MaxRequestors + 10 {
 		l.Add(From{Address: address(i)}, &answered)
 	}
 	for i := range 10 * MaxStrangers {
-		l.Add(From{Address: address(i), Stranger: true}, &Outcome{Query: Query{Kind: UDP}, End: Refused})
-		l.Add(From{Address: address(i)}, &Outcome{Query: Query{Kind: Bulk, Trial: true}, End: Complete})
+		l.Add(From{Address: address(i), Stranger: true}, &Outcome{Kind: UDP, End: Refused})
+		l.Add(From{Address: address(i)}, &Outcome{Kind: Bulk, Trial: true, End: Complete})
 	}
 	records := l.Records(false)
 	if len(records) != MaxRequestors+2*MaxStrangers {
@@ -34,10 +34,10 @@ func TestStrangersAndTrialsDisplaceNoRelay(t *testing.T) {
 func TestRepeatsAreFoldedAndARareOutcomeStays(t *testing.T) {
 	l, from, begin := New(), From{Address: address(1)}, time.Now()
 	for i := range 3 {
-		l.Add(from, &Outcome{Query: Query{Kind: Bulk, Type: dhcpv6.QueryByClientID, Value: []byte{byte(i)}}, End: Refused, Last: begin.Add(time.Duration(i))})
+		l.Add(from, &Outcome{Kind: Bulk, Type: dhcpv6.QueryByClientID, Value: []byte{byte(i)}, End: Refused, Last: begin.Add(time.Duration(i))})
 	}
 	for i := range 100 {
-		l.Add(from, &Outcome{Query: Query{Kind: Bulk, Type: dhcpv6.QueryByLinkAddress, Link: address(i)}, End: Complete, Leases: 1})
+		l.Add(from, &Outcome{Kind: Bulk, Type: dhcpv6.QueryByLinkAddress, Link: address(i), End: Complete, Leases: 1})
 	}
 	all := l.Records(false)[0].Outcomes
 	if len(all) != MaxOutcomes || all[0].Link != address(99) {
@@ -52,7 +52,7 @@ func TestRepeatsAreFoldedAndARareOutcomeStays(t *testing.T) {
 }
 
 func TestAFloodAllocatesNothing(t *testing.T) {
-	l, o, i := New(), &Outcome{Query: Query{Kind: UDP}, End: Refused}, 0
+	l, o, i := New(), &Outcome{Kind: UDP, End: Refused}, 0
 	flood := func() {
 		i++
 		l.Add(From{Address: address(i), Stranger: true}, o)

@@ -12,7 +12,7 @@ import (
 // OPTION_LQ_BASE_TIME is asked for by an OPTION_ORO of the message, which has it alone; what is about each client stays inside OPTION_LQ_QUERY
 // (RFC 5007 4.1.2.1, RFC 7653 9.3).
 func TestBaseTimeIsAskedForByTheMessage(t *testing.T) {
-	q := ActiveQuery{Query: Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: netip.MustParseAddr("2001:db8:13::1"), RelayData: true}}
+	q := ActiveQuery{Type: dhcpv6.QueryByLinkAddress, LinkAddress: netip.MustParseAddr("2001:db8:13::1"), RelayData: true}
 	active, err := q.message(dhcpv6.TransactionID{1, 2, 3}, []byte{0, 3, 9}, nil)
 	errtest.Must(t, err)
 	bulk, err := q.recovery()[0].message(dhcpv6.TransactionID{1, 2, 3}, []byte{0, 3, 9})

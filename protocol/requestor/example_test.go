@@ -33,8 +33,8 @@ func ExampleQueryAny() {
 // Print the delegated prefixes of a link, and then each change. Watch continues at another node when one fails.
 func ExampleWatch() {
 	query := requestor.ActiveQuery{
-		Query: requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: netip.MustParseAddr("2001:db8:1000::1")},
-		Full:  true,
+		Type: dhcpv6.QueryByLinkAddress, LinkAddress: netip.MustParseAddr("2001:db8:1000::1"),
+		Full: true,
 	}
 	err := requestor.Watch(context.Background(), nodes, requestor.Config{ClientID: ownDUID}, query, func(e *requestor.Event) error {
 		if e.Kind != requestor.EventChange {

@@ -272,7 +272,7 @@ func TestEverythingIsRecovered(t *testing.T) {
 			},
 		}})
 		at := uint32(90)
-		q := ActiveQuery{Query: Query{StartTime: &at}, Recover: []Query{{Type: dhcpv6.QueryByLinkAddress, LinkAddress: netip.MustParseAddr("2001:db8:9::")}}}
+		q := ActiveQuery{StartTime: &at, Recover: []Query{{Type: dhcpv6.QueryByLinkAddress, LinkAddress: netip.MustParseAddr("2001:db8:9::")}}}
 		told, failures := watched(t, 8, []string{"a"}, s.config(), q)
 		want := []string{
 			"subscribed @100 resume 90", "a 1 @91 resume 90", "b 2 @92 resume 90", "c 3 @92 resume 90", "catch-up-complete @95 resume 95",

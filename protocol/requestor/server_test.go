@@ -60,11 +60,9 @@ func (s *servers) dial(_ context.Context, name string) (net.Conn, error) {
 	a := s.acts[name][0]
 	s.acts[name] = s.acts[name][1:]
 	client, server := net.Pipe()
-	s.wg.Add(1)
-	go func() {
-		defer s.wg.Done()
+	s.wg.Go(func() {
 		s.play(a, server)
-	}()
+	})
 	return client, nil
 }
 

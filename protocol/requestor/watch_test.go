@@ -16,7 +16,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-var byRelay = ActiveQuery{Query: Query{Type: dhcpv6.QueryByRelayID, RelayID: []byte{7}}}
+var byRelay = ActiveQuery{Type: dhcpv6.QueryByRelayID, RelayID: []byte{7}}
 
 func TestSubscriptionMessages(t *testing.T) {
 	start := uint32(5)
@@ -28,10 +28,10 @@ func TestSubscriptionMessages(t *testing.T) {
 		want  string // after head
 	}{
 		{"everything", ActiveQuery{}, nil, "00060002" + "0064"},
-		{"everything, with more, from a time on", ActiveQuery{Query: Query{RelayData: true, Options: []dhcpv6.OptionCode{39}}}, &start,
+		{"everything, with more, from a time on", ActiveQuery{RelayData: true, Options: []dhcpv6.OptionCode{39}}, &start,
 			"00060006" + "0027" + "002f" + "0064" + "00650004" + "00000005"},
-		{"by relay-id on a link", ActiveQuery{Query: Query{Type: dhcpv6.QueryByRelayID, RelayID: []byte{7},
-			LinkAddress: netip.MustParseAddr("2001:db8::")}}, &start,
+		{"by relay-id on a link", ActiveQuery{Type: dhcpv6.QueryByRelayID, RelayID: []byte{7},
+			LinkAddress: netip.MustParseAddr("2001:db8::")}, &start,
 			"002c001c" + "03" + "20010db8000000000000000000000000" + "00350001" + "07" + "00060002" + "0064" + "00060002" + "0064" + "00650004" + "00000005"},
 	} {
 		m, err := tc.query.message(dhcpv6.TransactionID{1, 2, 3}, ownID, tc.start)

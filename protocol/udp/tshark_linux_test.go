@@ -71,7 +71,7 @@ func TestDissected(t *testing.T) {
 	seen := map[string]int{}
 	for _, line := range tshark(t, file, "-Y", "dhcpv6", "-T", "fields", "-e", "dhcpv6.msgtype") {
 		packets--
-		for _, kind := range strings.Split(line, ",") {
+		for kind := range strings.SplitSeq(line, ",") {
 			if kind == "13" || kind == "15" {
 				seen[kind]++
 			}
@@ -83,7 +83,7 @@ func TestDissected(t *testing.T) {
 	defects := map[string]bool{}
 	for _, line := range tshark(t, file, "-Y", "_ws.expert || _ws.malformed", "-T", "fields", "-e", "frame.number", "-e", "dhcpv6.msgtype", "-e", "_ws.expert.message", "-E", "aggregator=|") {
 		columns := strings.Split(line, "\t")
-		for _, says := range strings.Split(columns[len(columns)-1], "|") {
+		for says := range strings.SplitSeq(columns[len(columns)-1], "|") {
 			switch {
 			case says == defectTypesByUDP && strings.HasSuffix(columns[1], "14"), says == defectRelayData, says == defectFQDN:
 				defects[says] = true

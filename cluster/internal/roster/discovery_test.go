@@ -74,7 +74,7 @@ func TestWhichClusterIsMeant(t *testing.T) {
 			var founded []clustered
 			for _, id := range tc.hears {
 				cluster := map[byte]string{'p': "production", 's': "staging"}[id[0]]
-				founded = append(founded, clustered{Member: contract.Member{ID: id, Name: id, GRPCAddress: cluster}, cluster: cluster})
+				founded = append(founded, clustered{ID: id, Name: id, GRPCAddress: cluster, cluster: cluster})
 			}
 			members, err := ro.meant(t.Context(), founded)
 			var ids []string

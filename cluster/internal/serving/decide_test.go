@@ -50,7 +50,7 @@ type testCase struct {
 
 func (c testCase) check(t *testing.T) {
 	t.Helper()
-	f, l := Facts{Contact: Contact{Confirmed: true, Age: 100 * time.Millisecond}, HasCluster: true, Listed: true, KnowsLeader: true}, usual()
+	f, l := Facts{Confirmed: true, Age: 100 * time.Millisecond, HasCluster: true, Listed: true, KnowsLeader: true}, usual()
 	for _, change := range c.changes {
 		change(&f, &l)
 	}
@@ -170,7 +170,7 @@ func everyNode(yield func(Facts) bool) {
 				return bits&1 != 0
 			}
 			bits <<= 1
-			f := Facts{Contact: Contact{Confirmed: next(), Age: age, Isolated: next()}, Restoring: next(), HasCluster: next(), Listed: next(),
+			f := Facts{Confirmed: next(), Age: age, Isolated: next(), Restoring: next(), HasCluster: next(), Listed: next(),
 				Removed: next(), Revoked: next(), LeaderHoldsReads: next(), Replayed: next(), ReplayedAge: age, Draining: next(), RaftEnded: next(),
 				Leads: next(), KnowsLeader: next()}
 			if next() {
@@ -223,7 +223,7 @@ func TestReadyNodeAnswersCompletely(t *testing.T) {
 }
 
 func TestNodeThatHasJustJoinedGivesPartialAnswers(t *testing.T) {
-	f := Facts{Contact: Contact{Confirmed: true, Age: time.Minute}, Listed: true}
+	f := Facts{Confirmed: true, Age: time.Minute, Listed: true}
 	if d := Decide(f, usual()); d.Answer != Partial {
 		t.Errorf("it gives none: %s", d.Alone.Refusal)
 	}

@@ -158,7 +158,7 @@ func (w *world) catchUp(n *node, on *link, since time.Time, baseTime uint32) {
 	ctx, cancel := context.WithTimeout(w.ctx, bulkPatience)
 	defer cancel()
 	relay := w.network.startProcess(w.router.routes.computer.machine) // at any other address, its end would be a finding
-	q := requestor.ActiveQuery{Query: requestor.Query{RelayData: true, StartTime: &baseTime}, NoTable: true}
+	q := requestor.ActiveQuery{RelayData: true, StartTime: &baseTime, NoTable: true}
 	a.err = requestor.Watch(ctx, []string{n.address(leasequeryPort)}, requestor.Config{ClientID: duidOf(0), Dial: relay.dial}, q, func(e *requestor.Event) error {
 		if e.Client != nil {
 			w.applyClient(a.leases, e.Client)

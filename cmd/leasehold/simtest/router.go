@@ -75,7 +75,7 @@ func (w *world) addRouter() *router {
 	r.subscriber.program = w.addProgram("subscriber", c, func(p *process) func(context.Context) error {
 		var leases map[netip.Addr]holder
 		w.with(func() { leases = r.subscriber.reset() })
-		q := requestor.ActiveQuery{Query: requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: r.subscriber.link.relay(), RelayData: true}, Full: true}
+		q := requestor.ActiveQuery{Type: dhcpv6.QueryByLinkAddress, LinkAddress: r.subscriber.link.relay(), RelayData: true, Full: true}
 		return func(ctx context.Context) error {
 			return requestor.Watch(ctx, servers, requestor.Config{ClientID: duidOf(0), Dial: p.dial, MaxBackoff: restart, FirstAnswer: restart}, q, func(e *requestor.Event) error {
 				if e.Kind == requestor.EventDataMissing {

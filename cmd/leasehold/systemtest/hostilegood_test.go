@@ -210,7 +210,7 @@ func newGoodSubscriber(l *hostileLab, link int) *goodSubscriber {
 }
 
 func (s *goodSubscriber) run(ctx context.Context, tls *starttls.Client) {
-	q := requestor.ActiveQuery{Query: requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: s.lab.world.link(s.link)}, Full: true, Table: s.table}
+	q := requestor.ActiveQuery{Type: dhcpv6.QueryByLinkAddress, LinkAddress: s.lab.world.link(s.link), Full: true, Table: s.table}
 	config := s.lab.requestorOf(tls)
 	config.Rounds, config.MinBackoff, config.MaxBackoff = 1000, 10*time.Millisecond, 100*time.Millisecond
 	err := requestor.Watch(ctx, []string{s.lab.node.Leasequery}, config, q, func(e *requestor.Event) error {

@@ -28,7 +28,7 @@ type revoking struct {
 }
 
 func newRevoking(t *testing.T) *revoking {
-	r := &revoking{tlsNode: tlsNode{t: t, dir: t.TempDir()}}
+	r := &revoking{t: t, dir: t.TempDir()}
 	for _, args := range []string{"cluster-ca --cluster laptop", "node node1", "node node2", "node node3", "operator alice", "ca", "server ::1 --out server"} {
 		r.issue(strings.Fields(args)...)
 	}

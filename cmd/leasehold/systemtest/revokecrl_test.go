@@ -41,7 +41,7 @@ func (r *revoking) crl(authority string, holders ...string) []byte {
 func TestCRLFiles(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
-	r := &revoking{tlsNode: tlsNode{t: t, dir: t.TempDir()}}
+	r := &revoking{t: t, dir: t.TempDir()}
 	for _, args := range []string{"cluster-ca --cluster laptop", "node node1", "operator alice", "operator bob", "ca", "server ::1 --out server", "requestor relay1"} {
 		r.issue(strings.Fields(args)...)
 	}

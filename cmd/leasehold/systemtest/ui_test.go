@@ -89,7 +89,7 @@ const uiLease = "2001:db8:7::77"
 
 // newUICluster has one customer with hostile names, and certificates for each role. It returns the flags by which a holder asks.
 func newUICluster(t *testing.T) (r *revoking, as func(holder string) []string) {
-	r = &revoking{tlsNode: tlsNode{t: t, dir: t.TempDir()}}
+	r = &revoking{t: t, dir: t.TempDir()}
 	for _, args := range []string{"cluster-ca --cluster laptop", "node node1", "operator alice", "support desk", "reader wall", "feeder kea", "ca", "server 127.0.0.1 --out page"} {
 		r.issue(strings.Fields(args)...)
 	}

@@ -127,7 +127,7 @@ func awaitForgotten(t *testing.T, n *localcluster.Node, since uint32) {
 	t.Helper()
 	link, err := cli.ParseAddress(watchedLink)
 	errtest.Must(t, err)
-	q := requestor.ActiveQuery{Query: requestor.Query{Type: 4, LinkAddress: link}}
+	q := requestor.ActiveQuery{Type: 4, LinkAddress: link}
 	q.StartTime = &since
 	told := errors.New("told")
 	clitest.Until(t, clitest.Deadline(t, time.Minute), n.Name+" has forgotten", func() bool {

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -133,9 +134,7 @@ func (w *watcher) Write(p []byte) (int, error) {
 func startWatch(t *testing.T, before map[string]string, servers []string, args ...string) *watcher {
 	t.Helper()
 	w := &watcher{t: t, said: make(chan struct{}), table: map[string]string{}}
-	for place, who := range before {
-		w.table[place] = who
-	}
+	maps.Copy(w.table, before)
 	w.cmd = exec.Command(clitest.Binary(t), append([]string{"watch", "--json", "--server", strings.Join(servers, ",")}, args...)...)
 	w.cmd.Stderr = w
 	out, err := w.cmd.StdoutPipe()

@@ -31,7 +31,7 @@ type search struct {
 func (f *File) runSearch(ctx context.Context, from, until time.Time, work func(*search)) (Answer, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	s := &search{database: f.d, from: from.UnixMilli(), until: until.UnixMilli(), Answer: Answer{Holders: []Holder{}, ExactSeconds: int(Exactness.Seconds())}}
+	s := &search{database: f.d, from: from.UnixMilli(), until: until.UnixMilli(), Holders: []Holder{}, ExactSeconds: int(Exactness.Seconds())}
 	if err := s.transaction(func() {
 		s.scanOne([]any{&s.since, &s.written}, "SELECT since_ms, until_ms FROM archive")
 		s.early, s.late = s.from-exactMS, s.until+exactMS

@@ -46,8 +46,7 @@ func TestReferenceHoldsEveryKeyWithItsDefault(t *testing.T) {
 // requireKeys fails for each key of a configuration struct that the document lacks.
 func requireKeys(t *testing.T, path string, typ reflect.Type, doc map[string]any) {
 	t.Helper()
-	for i := range typ.NumField() {
-		f := typ.Field(i)
+	for f := range typ.Fields() {
 		key := f.Tag.Get("yaml")
 		v, ok := doc[key]
 		if !ok {

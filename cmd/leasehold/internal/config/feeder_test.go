@@ -36,9 +36,9 @@ func TestFeederReferenceHoldsEveryKey(t *testing.T) {
 	}
 	requireKeys(t, "", reflect.TypeFor[Feeder](), whole)
 	kinds := reflect.TypeFor[Source]()
-	for i := range kinds.NumField() {
-		key := kinds.Field(i).Tag.Get("yaml")
-		typ := kinds.Field(i).Type
+	for field := range kinds.Fields() {
+		key := field.Tag.Get("yaml")
+		typ := field.Type
 		if typ.Kind() != reflect.Pointer {
 			continue
 		}

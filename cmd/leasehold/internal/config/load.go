@@ -247,16 +247,14 @@ func loadProblems(err error) []Problem {
 	if err == nil {
 		return nil
 	}
-	var many *yaml.LoadErrors
-	if errors.As(err, &many) {
+	if many, ok := errors.AsType[*yaml.LoadErrors](err); ok {
 		var ps []Problem
 		for _, e := range many.Errors {
 			ps = append(ps, Problem{Line: e.Mark.Line, Text: plainYAMLError(e.Message)})
 		}
 		return ps
 	}
-	var one *yaml.LoadError
-	if errors.As(err, &one) {
+	if one, ok := errors.AsType[*yaml.LoadError](err); ok {
 		return []Problem{{Line: one.Mark.Line, Text: plainYAMLError(one.Message)}}
 	}
 	return []Problem{{Text: err.Error()}}

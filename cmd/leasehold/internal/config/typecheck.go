@@ -65,9 +65,9 @@ func (f *typeChecker) checkValue(key string, n *yaml.Node, t reflect.Type) {
 
 // checkField checks one key of a mapping, and its value.
 func (f *typeChecker) checkField(path string, name, value *yaml.Node, t reflect.Type) {
-	for i := range t.NumField() {
-		if t.Field(i).Tag.Get("yaml") == name.Value {
-			f.checkValue(joinKey(path, name.Value), value, t.Field(i).Type)
+	for field := range t.Fields() {
+		if field.Tag.Get("yaml") == name.Value {
+			f.checkValue(joinKey(path, name.Value), value, field.Type)
 			return
 		}
 	}
@@ -88,8 +88,8 @@ func (f *typeChecker) suggestKey(path, name string, t reflect.Type) string {
 	}
 	var here []string
 	best, distance := "", 1+max(2, len(name)/3)
-	for i := range t.NumField() {
-		key := t.Field(i).Tag.Get("yaml")
+	for field := range t.Fields() {
+		key := field.Tag.Get("yaml")
 		here = append(here, key)
 		if d := editDistance(name, key); d < distance {
 			best, distance = joinKey(path, key), d
@@ -118,12 +118,12 @@ func findKey(path string, t reflect.Type, name string) string {
 	if !hasKeys(t) {
 		return ""
 	}
-	for i := range t.NumField() {
-		key := joinKey(path, t.Field(i).Tag.Get("yaml"))
-		if t.Field(i).Tag.Get("yaml") == name {
+	for field := range t.Fields() {
+		key := joinKey(path, field.Tag.Get("yaml"))
+		if field.Tag.Get("yaml") == name {
 			return key
 		}
-		if below := findKey(key, t.Field(i).Type, name); below != "" {
+		if below := findKey(key, field.Type, name); below != "" {
 			return below
 		}
 	}
@@ -194,8 +194,8 @@ func exampleElement(t reflect.Type) string {
 
 func keysOf(t reflect.Type) string {
 	var keys []string
-	for i := range t.NumField() {
-		keys = append(keys, t.Field(i).Tag.Get("yaml"))
+	for field := range t.Fields() {
+		keys = append(keys, field.Tag.Get("yaml"))
 	}
 	return strings.Join(keys, ", ")
 }

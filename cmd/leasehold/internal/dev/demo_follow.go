@@ -33,7 +33,7 @@ func (d *demo) subscribe() error {
 	}
 	ctx, stop := context.WithCancel(d.ctx)
 	f := &demoFollower{stop: stop, ended: make(chan error, 1), eventSeen: make(chan struct{}, 1)}
-	q := requestor.ActiveQuery{Query: requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: netip.MustParseAddr("2001:db8:1003::1")}}
+	q := requestor.ActiveQuery{Type: dhcpv6.QueryByLinkAddress, LinkAddress: netip.MustParseAddr("2001:db8:1003::1")}
 	servers := append([]string{leader.LeasequeryTCP}, others...)
 	f.running.Go(func() {
 		f.ended <- requestor.Watch(ctx, servers, requestor.Config{ClientID: cli.NewDUID()}, q, f.handleEvent)

@@ -193,7 +193,7 @@ func (f *follower) isRoundDue(waited, took time.Duration) (due bool) {
 // servers refuse. The argument only limits the subscription to the link with that address; the zero Addr selects all links.
 func (f *follower) subscribe(ctx context.Context, servers []string, only netip.Addr) error {
 	defer f.setSubscribed(false)
-	q := requestor.ActiveQuery{Query: requestor.Query{RelayData: true, StartTime: f.since}, NoTable: true}
+	q := requestor.ActiveQuery{RelayData: true, StartTime: f.since, NoTable: true}
 	if only.IsValid() {
 		q.Type, q.LinkAddress = dhcpv6.QueryByLinkAddress, only
 	}

@@ -313,7 +313,7 @@ func TestExaminationCountsOnlyRoutesThatStayWrong(t *testing.T) {
 
 func TestSecondExaminationDoesNotHideAnUnansweredLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		results := []Examination{{Report: Report{Unanswered: errors.New("refused")}, wrong: map[netip.Prefix]bool{prefixOf(1): true}}, {}}
+		results := []Examination{{Unanswered: errors.New("refused"), wrong: map[netip.Prefix]bool{prefixOf(1): true}}, {}}
 		e, err := examineAndConfirm(t.Context(), func(map[netip.Prefix]bool) (e Examination, _ error) {
 			e, results = results[0], results[1:]
 			return e, nil

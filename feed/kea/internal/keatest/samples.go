@@ -181,7 +181,7 @@ func (l *PageLease) Lease(t *testing.T, now time.Time) *ingestv1.Lease {
 	if l.Hostname != "" {
 		flags := map[[2]bool]byte{{false, false}: 4, {true, true}: 1, {false, true}: 0}[[2]bool{l.FQDNForward, l.FQDNReverse}]
 		value := []byte{flags}
-		for _, label := range strings.Split(strings.TrimSuffix(l.Hostname, "."), ".") {
+		for label := range strings.SplitSeq(strings.TrimSuffix(l.Hostname, "."), ".") {
 			value = append(append(value, byte(len(label))), label...)
 		}
 		if strings.HasSuffix(l.Hostname, ".") {

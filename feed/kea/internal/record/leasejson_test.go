@@ -201,8 +201,7 @@ func FuzzLeaseJSON(f *testing.F) {
 		var r record.Row
 		err := record.ParseLease(scan.IPv6, text, &r)
 		if err != nil {
-			var field *scan.FieldError
-			if !errors.As(err, &field) {
+			if _, ok := errors.AsType[*scan.FieldError](err); !ok {
 				t.Fatalf("error of type %T", err)
 			}
 			return

@@ -125,8 +125,7 @@ func FuzzLine(f *testing.F) {
 		if err = p.Parse([]byte(line)); (err == nil) != (skimmed == nil) {
 			t.Fatalf("line %q: %v when parsed, %v when skimmed", line, err, skimmed)
 		} else if err != nil {
-			var field *scan.FieldError
-			if !errors.As(err, &field) {
+			if _, ok := errors.AsType[*scan.FieldError](err); !ok {
 				t.Fatalf("line %q: %v is no field error", line, err)
 			}
 			return

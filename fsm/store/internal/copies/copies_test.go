@@ -63,7 +63,7 @@ func (p *pair) play(steps string) (a copies.Answer) {
 }
 
 func (p *pair) report(by copies.Reporter, verb byte, lease string) {
-	x := copies.Fact{Lease: copies.Lease{DUID: []byte(lease[:1])}}
+	x := copies.Fact{DUID: []byte(lease[:1])}
 	if reason, isEnd := map[byte]binding.State{'-': binding.Released, 'x': binding.Deleted}[verb]; isEnd {
 		x.Reason, x.EndAt = reason, p.now
 		p.facts.NoteEnd(&by, &x, p.now)

@@ -49,7 +49,7 @@ func drawRestart(seed uint64, events []event) int {
 func play(k kind, events []event, restartAt int, out io.Writer) verdicts {
 	j := &judge{truth: truth{kind: k, users: map[int]*user{}}, presence: presence{kind: k}, transcript: transcript{out}}
 	for _, level := range []uint32{oldLevel, newLevel} {
-		j.defendants = append(j.defendants, &defendant{verdict: verdict{faults: map[fault]bool{}}, subject: newSubject(k, level)})
+		j.defendants = append(j.defendants, &defendant{faults: map[fault]bool{}, subject: newSubject(k, level)})
 	}
 	for i, e := range events {
 		if i == restartAt {

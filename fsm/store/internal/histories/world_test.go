@@ -64,7 +64,7 @@ func newWorld(seed uint64, k kind, leaseTimes ...int64) *world {
 		w.valid = pick(w.random, leaseTimes)
 	}
 	for i := range k.serverCount() {
-		s := &server{disk: &disk{}, agent: agent{memory: uint64(1000 + i)}, number: i, isUp: true}
+		s := &server{disk: &disk{}, memory: uint64(1000 + i), number: i, isUp: true}
 		if k.layout == database && i > 0 {
 			s.disk, s.memory = w.servers[0].disk, w.servers[0].memory
 		}

@@ -13,10 +13,10 @@ import (
 )
 
 var (
-	north  = storetest.Reporter{Source: "north", Statement: store.Statement{Epoch: 1, Agent: "host1", Memory: 10}}
-	north2 = storetest.Reporter{Source: "north", Statement: store.Statement{Epoch: 2, Agent: "host2", Memory: 20}}
-	east   = storetest.Reporter{Source: "east", Statement: store.Statement{Epoch: 3, Agent: "host2", Memory: 20}}
-	west   = storetest.Reporter{Source: "west", Statement: store.Statement{Epoch: 4, Agent: "host3", Memory: 30}}
+	north  = storetest.Reporter{Source: "north", Epoch: 1, Agent: "host1", Memory: 10}
+	north2 = storetest.Reporter{Source: "north", Epoch: 2, Agent: "host2", Memory: 20}
+	east   = storetest.Reporter{Source: "east", Epoch: 3, Agent: "host2", Memory: 20}
+	west   = storetest.Reporter{Source: "west", Epoch: 4, Agent: "host3", Memory: 30}
 )
 
 func atSecond(second int) func(*binding.Binding) {
@@ -66,7 +66,7 @@ func TestLeaseThatAnotherListsDoesNotEnd(t *testing.T) {
 
 		"the other may have lost it": {func(s *storetest.Site) {
 			s.List(east, one)
-			s.List(storetest.Reporter{Source: "east", Statement: store.Statement{Epoch: 3, Agent: "host2", Memory: 21}})
+			s.List(storetest.Reporter{Source: "east", Epoch: 3, Agent: "host2", Memory: 21})
 			s.List(north)
 		}, nil},
 		"a pair has deleted it": {func(s *storetest.Site) { s.List(north2, one, two); s.List(north2, two) }, map[int]string{2: "north"}},

@@ -126,7 +126,7 @@ func (r *Derived) reasonOfEnd(hasSuccessor bool) binding.State {
 		return binding.Reassigned
 	case last != nil:
 		return last.Reason
-	case hasSuccessor && at.facts.UseOfClient(&copies.Fact{Lease: copies.Lease{DUID: at.DUID, IAID: at.Entry.IAID}}) != copies.Gone:
+	case hasSuccessor && at.facts.UseOfClient(&copies.Fact{DUID: at.DUID, IAID: at.Entry.IAID}) != copies.Gone:
 		return binding.Reassigned
 	}
 	return binding.Swept

@@ -136,8 +136,8 @@ func appendCounted(dst []generation, all copies.Facts) []generation {
 
 // factOf returns the fact that a server has the lease e.
 func (r *Derived) factOf(server *copies.Server, duid []byte, e *record.Entry) copies.Fact {
-	x := copies.Fact{Server: server, At: e.LastTransaction, Port: e.Chain, HasPort: len(e.Chain) > 0, Lease: copies.Lease{Kind: e.Kind, IAID: e.IAID, Preferred: e.Preferred,
-		Valid: e.Valid, Stamp: e.Stamp, LastTransaction: e.LastTransaction, DUID: duid, Chain: e.Chain, LinkName: e.LinkName, Options: e.Options}}
+	x := copies.Fact{Server: server, At: e.LastTransaction, Port: e.Chain, HasPort: len(e.Chain) > 0, Kind: e.Kind, IAID: e.IAID, Preferred: e.Preferred,
+		Valid: e.Valid, Stamp: e.Stamp, LastTransaction: e.LastTransaction, DUID: duid, Chain: e.Chain, LinkName: e.LinkName, Options: e.Options}
 	if e.IPv4() {
 		l := record.Lease4(duid, e.Options)
 		x.Port, x.HasPort, x.Preferred = l.RelayAgentInfo, len(l.RelayAgentInfo) > 0, 0

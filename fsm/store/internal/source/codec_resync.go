@@ -149,8 +149,8 @@ func (r *snapshotReader) resync() resync {
 	flags := h[1]
 	st := resync{gen: h[0], Open: flags&resyncOpen != 0, lost: flags&resyncLost != 0,
 		began: binding.Time(binary.LittleEndian.Uint64(h[18:])), lastChange: binary.LittleEndian.Uint64(h[26:]),
-		ResyncBegin: ResyncBegin{Links: flags&resyncLinks != 0, All: flags&resyncAll != 0, Once: flags&resyncOnce != 0, IPv4: flags&resyncIPv4 != 0,
-			Copy: flags&resyncCopy != 0, Epoch: binary.LittleEndian.Uint64(h[2:]), Memory: binary.LittleEndian.Uint64(h[10:])}}
+		Links: flags&resyncLinks != 0, All: flags&resyncAll != 0, Once: flags&resyncOnce != 0, IPv4: flags&resyncIPv4 != 0,
+		Copy: flags&resyncCopy != 0, Epoch: binary.LittleEndian.Uint64(h[2:]), Memory: binary.LittleEndian.Uint64(h[10:])}
 	st.Agent = string(r.take(int(h[34])))
 	if flags&resyncLostAt != 0 {
 		st.lostAt = binary.LittleEndian.Uint32(r.take(4))

@@ -110,7 +110,7 @@ func (c *completeness) edit(name string) *Agent {
 	if a := c.agent(name); a != nil {
 		return a
 	}
-	c.agents = append(c.agents, Agent{Record: proof.Record{Agent: name}})
+	c.agents = append(c.agents, Agent{Agent: name})
 	slices.SortFunc(c.agents, func(x, y Agent) int { return cmp.Compare(x.Agent, y.Agent) })
 	return c.agent(name)
 }

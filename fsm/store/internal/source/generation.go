@@ -108,7 +108,7 @@ func (src *Source) SharedGeneration() uint8 {
 		}
 	}
 	gen := src.takeGeneration()
-	src.resyncs = append(slices.Clone(src.resyncs), resync{ResyncBegin: ResyncBegin{Agent: severalAgents}, gen: gen})
+	src.resyncs = append(slices.Clone(src.resyncs), resync{Agent: severalAgents, gen: gen})
 	return gen
 }
 

@@ -35,7 +35,7 @@ func TestGenerationsAreMergedBySweeps(t *testing.T) {
 		s := storetest.NewSite(t)
 		const sessions = 600
 		for i := range sessions {
-			r := storetest.Reporter{Source: "north", Statement: store.Statement{Epoch: uint64(i + 1), Agent: "host1", Memory: uint64(i + 1)}}
+			r := storetest.Reporter{Source: "north", Epoch: uint64(i + 1), Agent: "host1", Memory: uint64(i + 1)}
 			s.BeginStatement(storetest.Context(s.Store).Index, s.Now, r.Source, r.Statement)
 			s.Send(r, storetest.PrefixOf(i))
 			if begun := storetest.Sources(s.Store).ByName["north"].NewestResync(r.Epoch) != nil; ticks && !begun {

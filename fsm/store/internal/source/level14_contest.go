@@ -344,7 +344,7 @@ func (s *Set) TakeContests(servers *Servers) (all []FormerContest) {
 		}
 		began, l := min(cmp.Or(x.granted, x.noted), s.Clock), record.Lease4(x.duid, x.options)
 		f := copies.Fact{Server: servers.Named(x.source, []byte(x.agent)), Port: l.RelayAgentInfo, HasPort: len(l.RelayAgentInfo) > 0, At: began, Seen: x.noted,
-			Lease: copies.Lease{DUID: x.duid, Options: x.options, Stamp: 1, LastTransaction: began, Valid: uint32(min((x.until-began)/1000+1, binding.Time(binding.Infinity)))}}
+			DUID: x.duid, Options: x.options, Stamp: 1, LastTransaction: began, Valid: uint32(min((x.until-began)/1000+1, binding.Time(binding.Infinity)))}
 		if agents := s.At(x.source).Proof.agents; x.isDisplaced() && len(agents) > 0 {
 			f.Server, f.Passed = servers.Named(x.source, []byte(agents[0].Agent)), true
 			if f.Server.HasPartner {

@@ -123,7 +123,7 @@ func (c *Servers) Of(number uint16, gen uint8) Origin {
 		}
 	}
 	src := c.sources.find(number)
-	o := Origin{Server: c.Named(number, []byte(src.singleAgentOf(gen))), Origin: copies.Origin{Generation: gen, IsListed: true}}
+	o := Origin{Server: c.Named(number, []byte(src.singleAgentOf(gen))), Generation: gen, IsListed: true}
 	if of := src.resyncOf(gen); of != nil {
 		o.Memory, o.Session, o.IsLost = of.memory(), sessionOf(of.Epoch), of.lost
 		o.IsUnseen = of.lost && o.Server.Runs && o.Server.WentBack <= of.began

@@ -15,7 +15,7 @@ import (
 
 // Numbers reads what Server.Settle returns.
 func Numbers(text string) (out []int) {
-	for _, word := range strings.Fields(strings.Trim(text, "[]")) {
+	for word := range strings.FieldsSeq(strings.Trim(text, "[]")) {
 		var n int
 		if _, err := fmt.Sscan(word, &n); err == nil {
 			out = append(out, n)

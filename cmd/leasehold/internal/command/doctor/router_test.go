@@ -15,13 +15,13 @@ func TestFindingsOfRoutes(t *testing.T) {
 		running bool
 		want    string
 	}{
-		{router.Examination{Report: router.Report{Links: 1, Routes: 9}, Followed: 8}, true, "No fault is seen. Checked: 1 link, 9 routes, where the kernel sends packets for 8 prefixes"},
+		{router.Examination{Links: 1, Routes: 9, Followed: 8}, true, "No fault is seen. Checked: 1 link, 9 routes, where the kernel sends packets for 8 prefixes"},
 		{router.Examination{}, true, "NOTE: Not checked: packet filters"},
 		{router.Examination{}, false, "NOTE: Not checked: whether new customers get routes"},
 		{router.Examination{Unclear: 2}, true, "NOTE: Not checked: where the kernel sends packets for 2 prefixes"},
 		{router.Examination{Unlisted: errors.New("refused")}, true, "NOTE: Not checked: whether interfaces"},
-		{router.Examination{Report: router.Report{Differ: 2}}, false, "CRITICAL: 2 routes differ"},
-		{router.Examination{Report: router.Report{Differ: 1}}, true, "WARNING: 1 route differs"},
+		{router.Examination{Differ: 2}, false, "CRITICAL: 2 routes differ"},
+		{router.Examination{Differ: 1}, true, "WARNING: 1 route differs"},
 	} {
 		var e examination
 		var out strings.Builder

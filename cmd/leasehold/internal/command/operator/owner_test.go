@@ -30,7 +30,7 @@ func TestRestoredFilesBelongToTheService(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			state := t.TempDir()
-			for _, step := range strings.Split(tc.script, "; ") {
+			for step := range strings.SplitSeq(tc.script, "; ") {
 				if link, target, is := strings.Cut(step, ">"); is {
 					errtest.Must(t, os.Symlink(target, filepath.Join(state, link)))
 				} else {

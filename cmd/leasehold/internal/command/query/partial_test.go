@@ -35,8 +35,8 @@ func (loneView) CatchUp(context.Context, time.Duration) bool { return false }
 func TestPartialAnswerIsPrintedOnRequest(t *testing.T) {
 	state := leasequerytest.New()
 	state.SetLinks(leasequerytest.Link{ID: 1, Prefixes: []netip.Prefix{netip.MustParsePrefix("2001:db8:1::/64")}})
-	state.SetBindings(leasequerytest.Binding{Link: 1, DUID: "\x00\x03\x00\x01client", Entry: binding.Entry{
-		Kind: binding.PD, Prefix: netip.MustParsePrefix("2001:db8:8000::/56"), Valid: 7200, IAID: 1, LastTransaction: state.Now()}})
+	state.SetBindings(leasequerytest.Binding{Link: 1, DUID: "\x00\x03\x00\x01client",
+		Kind: binding.PD, Prefix: netip.MustParsePrefix("2001:db8:8000::/56"), Valid: 7200, IAID: 1, LastTransaction: state.Now()})
 	server := serve(t, leasequery.Requestor{Prefixes: []netip.Prefix{netip.MustParsePrefix("::1/128")}}, loneNode{state})
 	for args, want := range map[string]struct {
 		clients int

@@ -72,8 +72,8 @@ func TestAnswerAboutPrefixIsExplained(t *testing.T) {
 	state.SetLinks(leasequerytest.Link{ID: 1, Prefixes: []netip.Prefix{netip.MustParsePrefix("2001:db8:1::/64")}})
 	var bindings []leasequerytest.Binding
 	for kind, prefix := range map[binding.Kind]string{binding.NA: "2001:db8:1::7/128", binding.PD: "2001:db8:8000::/56"} {
-		bindings = append(bindings, leasequerytest.Binding{Link: 1, DUID: "\x00\x03\x00\x01client", Entry: binding.Entry{
-			Kind: kind, Prefix: netip.MustParsePrefix(prefix), Preferred: 3600, Valid: 7200, IAID: 1, LastTransaction: 1717200000_000}})
+		bindings = append(bindings, leasequerytest.Binding{Link: 1, DUID: "\x00\x03\x00\x01client",
+			Kind: kind, Prefix: netip.MustParsePrefix(prefix), Preferred: 3600, Valid: 7200, IAID: 1, LastTransaction: 1717200000_000})
 	}
 	state.SetBindings(bindings...)
 	server := serve(t, leasequery.Requestor{Prefixes: []netip.Prefix{netip.MustParsePrefix("::1/128")}}, state)

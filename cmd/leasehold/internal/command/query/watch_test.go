@@ -21,7 +21,7 @@ func TestWatchNamesTheFlags(t *testing.T) {
 		"a type, full":           {query.WatchFlags{Since: "now", Full: true}, link, ""},
 		"full, since":            {query.WatchFlags{Since: "5", Full: true}, link, "--since"},
 		"recover, no value":      {query.WatchFlags{Since: "now", Recover: []string{"link-address"}}, nil, "TYPE=VALUE"},
-		"a link, no type":        {query.WatchFlags{Since: "now", QueryFlags: query.QueryFlags{Link: "2001:db8::1"}}, nil, "--link"},
+		"a link, no type":        {query.WatchFlags{Since: "now", Link: "2001:db8::1"}, nil, "--link"},
 	} {
 		_, err := tc.flags.Active(tc.args)
 		switch {

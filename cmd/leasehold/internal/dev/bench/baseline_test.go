@@ -63,14 +63,14 @@ func TestMeansOfTurns(t *testing.T) {
 
 // TestBothRuns: only figures that are worse in both runs are reported, and parts have the names that --only takes.
 func TestBothRuns(t *testing.T) {
-	first := []Worse{{Row: Row{Key: "udp.p50"}, What: "ratio"}, {Row: Row{Key: "udp"}, What: "ratio"}, {Row: Row{Key: "tls"}, What: "ratio"}}
+	first := []Worse{{Key: "udp.p50", What: "ratio"}, {Key: "udp", What: "ratio"}, {Key: "tls", What: "ratio"}}
 	if parts := Parts(first); !slices.Equal(parts, []string{"udp", "tls"}) {
 		t.Errorf("parts %q", parts)
 	}
 	if _, err := chooseParts(Parts(first)); err != nil {
 		t.Error(err)
 	}
-	both := Both(first, []Worse{{Row: Row{Key: "udp"}, What: "ratio"}, {Row: Row{Key: "tls"}, What: "processor time"}})
+	both := Both(first, []Worse{{Key: "udp", What: "ratio"}, {Key: "tls", What: "processor time"}})
 	if len(both) != 1 || both[0].Key != "udp" {
 		t.Errorf("%+v", both)
 	}

@@ -62,9 +62,9 @@ func logEntry(source *synthetic.Source, n int) ([]byte, error) {
 		}
 		b := binding.Binding{Kind: binding.NA, Prefix: netip.PrefixFrom(c.Address, 128), DUID: c.DUID, IAID: c.IAID, Preferred: 43200, Valid: 86400,
 			Chain: binding.AppendChain(nil, netip.Addr{}, []binding.Level{{Link: relay.Link, Peer: c.Peer, Options: options}})}
-		changes = append(changes, fsm.Change{Change: binding.Change{Event: binding.Upsert, Binding: b}})
+		changes = append(changes, fsm.Change{Event: binding.Upsert, Binding: b})
 		b.Kind, b.Prefix = binding.PD, c.Prefix
-		changes = append(changes, fsm.Change{Change: binding.Change{Event: binding.Upsert, Binding: b}})
+		changes = append(changes, fsm.Change{Event: binding.Upsert, Binding: b})
 	}
 	entry, err := fsm.AppendChanges(nil, fsm.Session{Source: "ladder", Epoch: 1, Sequence: 1}, changes)
 	if err != nil {
@@ -96,7 +96,7 @@ type renewalSource struct{ source *synthetic.Source }
 
 // Run renews the benchmark's leases.
 func (r renewalSource) Run(ctx context.Context, sink feed.Sink) error {
-	s := &pacedSink{rangeSink: rangeSink{Sink: sink}, begin: time.Now()}
+	s := &pacedSink{Sink: sink, begin: time.Now()}
 	for {
 		if err := r.source.Run(ctx, s); err != nil {
 			return err

@@ -46,7 +46,7 @@ func onlyIPv4(t *testing.T) *census {
 func TestRelaysThatAskForIPv4(t *testing.T) {
 	now, c := time.Now(), onlyIPv4(t)
 	outcome := func(kind querylog.Kind, by dhcpv6.QueryType, value string, end querylog.End, leases uint64, ago time.Duration) querylog.Outcome {
-		return querylog.Outcome{Query: querylog.Query{Kind: kind, Type: by, Value: []byte(value), IPv4: true}, End: end, Leases: leases, Count: 1, First: now.Add(-ago), Last: now.Add(-ago)}
+		return querylog.Outcome{Kind: kind, Type: by, Value: []byte(value), IPv4: true, End: end, Leases: leases, Count: 1, First: now.Add(-ago), Last: now.Add(-ago)}
 	}
 	answered, silence := outcome(querylog.UDP, dhcpv6.QueryByAddress, "", querylog.Complete, 1, 0), outcome(querylog.UDP, dhcpv6.QueryByAddress, "", querylog.Unanswered, 0, time.Minute)
 	refused6 := outcome(querylog.Bulk, dhcpv6.QueryByClientID, "x", querylog.Refused, 0, time.Minute)

@@ -80,7 +80,7 @@ func censusWith(t *testing.T, links []binding.Link, leases string) *census {
 	for i := range links {
 		changes = append(changes, binding.Change{Event: binding.DefineLink, Link: &links[i]})
 	}
-	for _, text := range strings.Fields(leases) {
+	for text := range strings.FieldsSeq(leases) {
 		b := binding.Binding{Kind: binding.PD, Prefix: netip.MustParsePrefix(text), DUID: []byte(text)}
 		if b.Prefix.Addr().Is4() {
 			(&binding.Lease4{Address: b.Prefix.Addr(), ClientID: b.DUID}).Fill(&b, nil)

@@ -40,7 +40,7 @@ type renewalCount struct {
 }
 
 func newRenewalCount(view *store.View, tracker *renewals.Tracker) *renewalCount {
-	r := &renewalCount{pacer: pacer{step: time.Now()}, view: view, tracker: tracker, complete: map[string]binding.Time{}, lacks: map[string]bool{},
+	r := &renewalCount{step: time.Now(), view: view, tracker: tracker, complete: map[string]binding.Time{}, lacks: map[string]bool{},
 		direct: map[[2]uint32]*renewals.Group{}}
 	for _, s := range view.Sources() {
 		r.hurries = r.hurries || s.Resyncing // a resync changes every lease, and the view keeps the old ones in memory meanwhile

@@ -79,7 +79,7 @@ func (n *network) addLink(source, relay string, clients int, valid binding.Time)
 	if source == "kea4" || source == "dhcpd" {
 		prefix = fmt.Sprintf("10.0.%d.0/24", len(n.links)+1)
 	}
-	l := &simulatedLink{Place: Place{Link: netip.MustParsePrefix(prefix), Source: source}, relay: relay, valid: uint32(valid / second), t1: 0.5, reaches: 1}
+	l := &simulatedLink{Link: netip.MustParsePrefix(prefix), Source: source, relay: relay, valid: uint32(valid / second), t1: 0.5, reaches: 1}
 	for range clients {
 		l.clients = append(l.clients, &client{id: n.newID(), next: n.now + n.within(valid/2), timer: 1})
 	}

@@ -44,7 +44,7 @@ func (t *Tracker) GroupAt(p Place, s Sources) *Group {
 		return nil
 	}
 	if g == nil {
-		g = &Group{state: state{Place: p}}
+		g = &Group{Place: p}
 		t.add(g)
 	}
 	if g.horizon == 0 {

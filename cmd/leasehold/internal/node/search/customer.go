@@ -216,7 +216,7 @@ func (x *customerFinder) findSharers(ctx context.Context) (complete bool) {
 		list := &all[familyOf(c)]
 		i := slices.IndexFunc(*list, func(s sharer) bool { return s.link == c.Link && bytes.Equal(s.duid, c.DUID) })
 		if i < 0 {
-			h := hit{link: c.Link, duid: bytes.Clone(c.DUID), family: familyOf(c), match: match{field: clientinfo.MatchedRelated}, live: isLive(c)}
+			h := hit{link: c.Link, duid: bytes.Clone(c.DUID), family: familyOf(c), field: clientinfo.MatchedRelated, live: isLive(c)}
 			i, *list = len(*list), append(*list, sharer{hit: h, shown: x.relay == nil || isBehind(c, x.relay)})
 		}
 		if s := &(*list)[i]; s.line == nil && t.lease.State == binding.Active {

@@ -21,7 +21,7 @@ func sub(code byte, value string) string { return string([]byte{code, byte(len(v
 func lease4(host byte, clientID, info string) fsm.Change {
 	l := binding.Lease4{Address: netip.AddrFrom4([4]byte{192, 0, 2, host}), HardwareType: 1, HardwareAddress: []byte{0, 0, 0x5e, 0, 0x53, host},
 		ClientID: []byte(clientID), HostName: fmt.Appendf(nil, "Router-%d", host), RelayAgentInfo: []byte(info)}
-	c := fsm.Change{Change: binding.Change{Event: binding.Upsert, Binding: binding.Binding{Valid: 3600}}}
+	c := fsm.Change{Event: binding.Upsert, Binding: binding.Binding{Valid: 3600}}
 	l.Fill(&c.Binding, nil)
 	return c
 }

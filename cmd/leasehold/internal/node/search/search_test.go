@@ -94,8 +94,8 @@ func lease(place, duid, peer, relayOptions, options string) fsm.Change {
 		{HopCount: 1, Link: netip.MustParseAddr("2001:db8:10::1"), Peer: netip.MustParseAddr(peer), Options: []byte(opt(18, "ae4.2107") + opt(53, "\x00\x02\x00\x00\x00\x09bng"))},
 		{Link: netip.IPv6Unspecified(), Peer: netip.MustParseAddr(peer), Options: []byte(relayOptions)},
 	})
-	return fsm.Change{Change: binding.Change{Event: binding.Upsert, Binding: binding.Binding{Kind: kind, Prefix: netip.MustParsePrefix(place),
-		DUID: []byte(duid), IAID: 1, Preferred: 1800, Valid: 3600, Chain: chain, Options: []byte(options)}}}
+	return fsm.Change{Event: binding.Upsert, Binding: binding.Binding{Kind: kind, Prefix: netip.MustParsePrefix(place),
+		DUID: []byte(duid), IAID: 1, Preferred: 1800, Valid: 3600, Chain: chain, Options: []byte(options)}}
 }
 
 func released(c fsm.Change) fsm.Change {

@@ -42,7 +42,7 @@ func (k *Kernel) Lookup(to netip.Addr, from int) (table.Path, error) {
 	}
 	a, byKernel := &m.Attributes, m.Protocol == unix.RTPROT_KERNEL
 	return table.Path{
-		NextHop: table.NextHop{Via: toAddr(a.Gateway), Index: int(a.OutIface)}, Protocol: m.Protocol, Table: a.Table, Metric: a.Priority,
+		Via: toAddr(a.Gateway), Index: int(a.OutIface), Protocol: m.Protocol, Table: a.Table, Metric: a.Priority,
 		Ours: m.Protocol == Protocol && a.Table == k.table, Connected: byKernel && a.Gateway == nil, Local: byKernel && m.Type != unix.RTN_UNICAST,
 		Unclear: ownTable && a.Table != k.table,
 	}, nil
