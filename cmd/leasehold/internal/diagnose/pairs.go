@@ -22,7 +22,7 @@ func pairRules() []Rule {
 		Means: "A DHCPv4 server has leases that the cluster does not count as in use. They may have ended at another server, as after releases while it was down. " +
 			"Or Kea refused them while its disk was full, and wrote them later.",
 		Effect: "Queries for these addresses and their clients get no answer. Bulk answers leave them out.",
-		Cure:   "Wait until these leases run out. Only if no client uses them, delete them at that server (Kea: lease4-del): that frees their addresses. If the other server was wiped, restart it: it then copies them.",
+		Cure:   "Wait until these leases run out. Only if no client uses them, delete them at that server (Kea: lease4-del; dhcpd: omshell): that frees their addresses. If the other server was wiped, restart it: it then copies them.",
 	}, {
 		ID: "leases-deleted", About: Source, Severity: Note, Alert: 2 * time.Minute, Find: leasesDeleted,
 		Means:  "One server of a pair has deleted leases that its partner still has, as after a wipe, or after releases while the partner was down. It is a warning while that partner is away or in maintenance.",

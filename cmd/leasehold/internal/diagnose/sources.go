@@ -316,7 +316,7 @@ func sourcesDisagree(o *adminv1.Overview) []*Finding {
 		conflicts = max(conflicts, n.GetConflicts())
 	}
 	if conflicts > 0 {
-		out = append(out, &Finding{About: Cluster, Subject: "conflicts", Customers: conflicts, Title: "Two DHCP servers give the same addresses to different clients", Evidence: fmt.Sprintf("%d leases in 15 minutes", conflicts)})
+		out = append(out, &Finding{About: Cluster, Subject: "conflicts", Customers: conflicts, Title: "Two DHCP servers give the same addresses to different clients", Evidence: binding.FormatCount(conflicts, "lease", "leases") + " in 15 minutes"})
 	}
 	return out
 }

@@ -172,7 +172,7 @@ func (x *Fact) repeat(by *Reporter, r *Fact, isLater bool, now Time) {
 	}
 	x.Passed = x.Passed && !isLater
 	isHistory := by.IsListing && by.Server.Runs
-	mayHaveReturned := x.EndAt < x.At+1000 // within the second of its stamp
+	mayHaveReturned := x.End == Released && !x.Passed && x.EndAt < x.At+1000 // within the second of its stamp
 	if x.isInferred() || mayHaveReturned || (isLater && !isHistory) {
 		x.End = NoEnd
 	}

@@ -58,3 +58,55 @@ func TestRestoredLeaseThatWasReleasedIsNoContest(t *testing.T) {
 		t.Errorf("%d contests", n)
 	}
 }
+
+// A healed pair has overwritten the loser's prefix. Then the loser gets another, and the winner leaves.
+func TestLoserThatGetsAnotherPrefixDoesNotComeBack(t *testing.T) {
+	for iaid, hasMovedOn := range map[uint32]bool{1: true, 2: false} {
+		s, loser, winner := newPairOfServers(), version{1, 1, 5}, version{2, 1, 10}
+		s.LookAlone(10, proof.Apart, "a", "b")
+		lost := s.report(loser, 0)
+		lost.Binding.IAID = 1
+		s.send(0, lost)
+		s.play(1, seen, winner, 0, 0)
+		s.play(0, seen, winner, 0, 0)
+		s.LookAfter(10_000, "a", "b")
+		next := s.report(version{1, 1, 20}, 0)
+		next.Binding.Prefix, next.Binding.IAID = storetest.Delegated(2), iaid
+		s.send(0, next)
+		s.LookAfter(1000, "a", "b")
+		isWarned := len(s.Conflicts().Rows) > 0
+		s.play(0, released, winner, 0, 0)
+		s.play(1, released, winner, 0, 0)
+		if _, isBack := s.Active(1); isBack == hasMovedOn || isWarned == hasMovedOn {
+			t.Errorf("IAID %d: operators are still warned: %v. The loser has its former prefix: %v", iaid, isWarned, isBack)
+		}
+	}
+}
+
+// An operator loads an old dump into a database, and then the right one. The leases had ended within moments.
+func TestRightDataEndsWhatOldDataHasBroughtBack(t *testing.T) {
+	for _, isGivenAway := range []bool{false, true} {
+		s, first, next := newServers(2, true), version{1, 1, 0}, version{}
+		both := func(way int, v version, run uint64) {
+			for server := range 2 {
+				if run != 0 {
+					s.runs[server].Memory = run
+				}
+				s.play(server, way, v, 0, 0)
+			}
+		}
+		both(seen, first, 0)
+		if both(deleted, first, 0); isGivenAway {
+			s.Now += 3000
+			next = version{2, 1, 3}
+			both(seen, next, 0)
+		}
+		s.Now += 10_000
+		both(listed, first, 20)
+		s.Now += 10_000
+		both(listed, next, 21)
+		if _, isBack := s.stored(first); isBack || len(s.Conflicts().Rows) > 0 {
+			t.Errorf("given away: %v. The first client has the lease: %v. The conflicts are %+v", isGivenAway, isBack, s.Conflicts().Rows)
+		}
+	}
+}

@@ -2,7 +2,6 @@ package rules
 
 import (
 	"bytes"
-	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/copies"
@@ -53,7 +52,9 @@ func (r *Derived) store() Outcome {
 func (r *Derived) derive() copies.Answer {
 	at := &r.at
 	for i := range at.facts {
-		if x := &at.facts[i]; x.Withheld && x.Use != copies.Gone && r.hasMovedOn(x) {
+		x := &at.facts[i]
+		isInDoubt := x.Use >= copies.Maybe && (x.Withheld || (!x.Held && (x.Conflict != 0 || x.Use == copies.Maybe)))
+		if isInDoubt && r.hasMovedOn(x) {
 			x.Settled = true
 		}
 	}
@@ -75,20 +76,28 @@ func (r *Derived) derive() copies.Answer {
 	return answer
 }
 
-// hasMovedOn reports whether the client of the IPv4 lease x has since got another address of the same link, from any source.
+// hasMovedOn reports whether the client of x has since got another lease in its place, on the same link and from any source.
 func (r *Derived) hasMovedOn(x *copies.Fact) (has bool) {
 	const most = 64 // entries: a client may have thousands
 	a, read := &r.at.address, 0
-	clientID := record.Lease4(nil, x.Options).ClientID
-	r.Table.EachRecord(x.DUID, binding.NA, func(place uint64, rec record.Record) bool {
+	old := entryOf(a, x)
+	if !old.IPv4() && old.IAID == 0 { // see ReplaceMissing
+		return false
+	}
+	home := r.ChooseLink(&old, x.DUID)
+	r.Links.Acquire(home) // Release removes a made-up link
+	defer r.Links.Release(home)
+	r.Table.EachRecord(x.DUID, old.Kind, func(place uint64, rec record.Record) bool {
 		for e := range rec.All {
+			if e.Kind() != old.Kind { // whether it gets records of other kinds depends on how they are split
+				continue
+			}
 			if read++; has || read > most {
 				return false
 			}
-			isNewer := e.State() == binding.Active && e.IPv4() && e.LastTransaction() > x.At+record.ExpiryRounding && !e.Holds(a)
-			if isNewer && bytes.Equal(record.Lease4(nil, rec.Unpack(e).Options).ClientID, clientID) {
-				has = slices.Contains(slices.Collect(r.Links.Snapshot().Containing(a.Prefix().Addr())), record.LinkOf(place))
-			}
+			isNewer := isLeaseOfIA(e, &old) && e.IPv4() == old.IPv4() && e.LastTransaction() > x.At+record.ExpiryRounding && !e.Holds(a)
+			isSameDevice := isNewer && !r.mayBeOtherDevice(&old, home, rec.Chain(e), record.LinkOf(place))
+			has = isSameDevice && (!old.IPv4() || bytes.Equal(record.Lease4(nil, rec.Unpack(e).Options).ClientID, record.Lease4(nil, old.Options).ClientID))
 		}
 		return true
 	})

@@ -210,10 +210,13 @@ func (v FactsView) Conflicts() (out Conflicts) {
 func describeConflict(a *record.Address, lost, won *copies.Fact) binding.Conflict {
 	c := binding.Conflict{Key: binding.Key{Prefix: a.Prefix(), Delegated: a.Delegated}, Kind: lost.Conflict, First: lost.Since, Last: max(lost.Since, lost.Seen),
 		Lost: claimOf(lost), Won: claimOf(won)}
-	if !won.IsAnswer {
+	switch {
+	case won == lost: // nothing is left of the winner
+		c.Won = binding.Claim{Source: lost.Server.SourceName, State: binding.Deleted, LastTransaction: lost.Seen}
+	case !won.IsAnswer:
 		c.Won.State, c.Won.LastTransaction = cmp.Or(won.Reason, binding.Deleted), max(won.EndAt, won.LastTransaction)
 	}
-	c.Tie = c.Lost.LastTransaction == c.Won.LastTransaction
+	c.Tie = won != lost && c.Lost.LastTransaction == c.Won.LastTransaction
 	return c
 }
 
