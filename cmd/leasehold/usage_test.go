@@ -199,10 +199,10 @@ func TestFeedOnce(t *testing.T) {
 	server := &clitest.IngestServer{}
 	node := server.Start(t)
 	for args, want := range map[string]string{
-		"isc-dhcp --leases ../../feed/iscdhcp/testdata/dhcpd6.leases":                "does not prove that they have ended",
-		"dnsmasq --leases ../../feed/dnsmasq/testdata/dnsmasq.leases":                "and those of refused records, were not removed",
-		"dnsmasq --leases ../../feed/dnsmasq/testdata/dnsmasq.leases --state absent": "read state file",
-		"isc-dhcp --leases absent": "no such file",
+		"isc-dhcp --leases ../../feed/iscdhcp/testdata/dhcpd6.leases":                     "does not prove that they have ended",
+		"dnsmasq --leases ../../feed/dnsmasq/testdata/dnsmasq.leases":                     "and those of refused records, were not removed",
+		"dnsmasq --leases ../../feed/dnsmasq/testdata/dnsmasq.leases --state absent":      "read state file",
+		"isc-dhcp --leases absent":                                                        "no such file",
 		"isc-dhcp --leases ../../feed/iscdhcp/testdata/dhcpd6.leases --dhcpd-config /etc": "is a directory",
 		"dnsmasq --leases absent --socket /s":                                             "without --socket",
 	} {

@@ -17,10 +17,10 @@ func TestFindUnstored(t *testing.T) {
 	errtest.Must(t, os.WriteFile(recent, []byte("address,hwaddr_source,pool_id\n"), 0o600))
 	const subnet = `"subnet6": [{}], `
 	for members, want := range map[string]struct{ known, recent string }{
-		subnet:                            {"", cacheOf3},
-		subnet + `"cache-threshold": 0.0`: {},
-		subnet + `"cache-threshold": .25`: {cacheSet, cacheSet},
-		subnet + `"cache-max-age": 30`:    {cacheSet, cacheSet},
+		subnet:                                                              {"", cacheOf3},
+		subnet + `"cache-threshold": 0.0`:                                   {},
+		subnet + `"cache-threshold": .25`:                                   {cacheSet, cacheSet},
+		subnet + `"cache-max-age": 30`:                                      {cacheSet, cacheSet},
 		subnet + `"cache-max-age": 0, "cache-threshold": 0.25`:              {},
 		subnet + `"cache-max-age": 30, "cache-threshold": 0.0`:              {},
 		subnet + `"user-context": {"cache-max-age": 0}`:                     {"", cacheOf3},
