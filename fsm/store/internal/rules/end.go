@@ -68,7 +68,7 @@ func (r *Rules) StoreEnd(by *source.Reporter, place uint64, duid []byte, old, en
 	r.emitEnd(by, place, duid, old, end.State)
 	end.Change = r.Table.NextChange(place, r.Clock)
 	end.EndReprieve()
-	if !r.Level.Facts && !end.Moved() && old.Expiry() > r.Clock {
+	if !end.Moved() && old.Expiry() > r.Clock { // a subscriber that comes back may still have its route
 		end.Until = record.ClampTime(min(old.Expiry(), r.Clock+record.KeepEarlyEndFor))
 	}
 	end.KeptForRelays = !end.Moved() && len(end.Chain) > 0

@@ -117,7 +117,7 @@ func (r *Derived) loadFacts() {
 	case at.isActive:
 		r.expandLease()
 	case at.isFound && at.Entry.Until > r.Clock && at.Entry.State == binding.Released:
-		x := r.factOf(r.servers.Named(at.Entry.Source, nil), at.DUID, &at.Entry) // an end of level 14, which holds back old copies
+		x := r.factOf(r.servers.Named(at.Entry.Source, nil), at.DUID, &at.Entry) // level 14 kept no other fact of it
 		x.End, x.Reason, x.EndAt, x.Seen, x.Preferred = copies.Released, binding.Released, x.At, record.ChangeTime(at.Entry.Change), 0
 		at.facts = append(at.facts, x)
 	}
