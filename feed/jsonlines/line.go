@@ -2,10 +2,14 @@ package jsonlines
 
 import (
 	"bytes"
-	"encoding/json"
+	jsonv1 "encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"net/netip"
+	"reflect"
+	"strconv"
 	"strings"
 
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -91,9 +95,9 @@ const (
 // parse reads a line of JSON, which is one change. The error is a *fieldError that wraps ErrLine.
 func parse(octets []byte) (line, error) {
 	var head struct {
-		Change  *string         `json:"change"`
-		Address json.RawMessage `json:"address"`
-		DUID    json.RawMessage `json:"duid"`
+		Change  *string        `json:"change"`
+		Address jsontext.Value `json:"address"`
+		DUID    jsontext.Value `json:"duid"`
 	}
 	if err := decode(octets, &head, false); err != nil {
 		return line{}, err
@@ -150,18 +154,13 @@ type completeObject struct {
 
 // decode decodes a line that must have exactly one JSON object. With strict, an unknown member is an error.
 func decode(octets []byte, into any, strict bool) error {
-	d := json.NewDecoder(bytes.NewReader(octets))
-	if strict {
-		d.DisallowUnknownFields()
-	}
 	if first := bytes.TrimLeft(octets, " \t\r\n"); len(first) == 0 || first[0] != '{' {
 		return newFieldError("", "not a JSON object")
 	}
-	if err := d.Decode(into); err != nil {
-		if _, malformed := errors.AsType[*json.SyntaxError](err); malformed && bytes.ContainsAny(octets, "“”„") {
-			return newFieldError("", "has typographic quotes: use plain ones (\")")
-		}
-		return jsonError(err)
+	// Scripts differ in the case of names, and a host name may be in any encoding.
+	d := jsontext.NewDecoder(bytes.NewBuffer(octets), jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
+	if err := json.UnmarshalDecode(d, into, jsonv1.DefaultOptionsV1(), jsonv1.ReportErrorsWithLegacySemantics(false), json.RejectUnknownMembers(strict)); err != nil {
+		return jsonError(octets, err)
 	}
 	if rest := bytes.TrimSpace(octets[d.InputOffset():]); len(rest) > 0 {
 		return newFieldError("", "something is behind the object: %.40q", rest)
@@ -169,31 +168,56 @@ func decode(octets []byte, into any, strict bool) error {
 	return nil
 }
 
-// jsonError converts an error of encoding/json to a *fieldError that names the member.
-func jsonError(err error) error {
-	if mistyped, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return newFieldError(strings.TrimPrefix(strings.TrimPrefix(mistyped.Field, "keyObject."), "key4Object."), "a JSON %s, want %s", mistyped.Value, kindOf(mistyped.Type.String()))
+// jsonError converts an error of package json to a *fieldError that names the member.
+func jsonError(octets []byte, err error) error {
+	wrong, isSemantic := errors.AsType[*json.SemanticError](err)
+	switch {
+	case !isSemantic && bytes.ContainsAny(octets, "“”„"):
+		return newFieldError("", "has typographic quotes: use plain ones (\")")
+	case !isSemantic:
+		return newFieldError("", "%w", err)
+	case errors.Is(err, json.ErrUnknownName):
+		return newFieldError(memberAt(wrong.JSONPointer), "no such member")
 	}
-	if name, is := strings.CutPrefix(err.Error(), "json: unknown field "); is {
-		return newFieldError(strings.Trim(name, `"`), "no such member")
-	}
-	return newFieldError("", "%w", err)
+	return newFieldError(memberAt(wrong.JSONPointer), "a JSON %s, want %s", nameOfKind(wrong.JSONKind), describeType(wrong.GoType))
 }
 
-// kindOf describes the JSON value that fits the Go type t, for error messages.
-func kindOf(t string) string {
-	switch {
-	case t == "uint32":
+// memberAt returns the name of a member as messages have it: relays[0].peer.
+func memberAt(p jsontext.Pointer) (name string) {
+	for token := range p.Tokens() {
+		if _, err := strconv.Atoi(token); err == nil && name != "" {
+			name += "[" + token + "]"
+		} else {
+			name += "." + token
+		}
+	}
+	return strings.TrimPrefix(name, ".")
+}
+
+func nameOfKind(k jsontext.Kind) string {
+	switch k {
+	case jsontext.KindBeginObject:
+		return "object"
+	case jsontext.KindBeginArray:
+		return "array"
+	}
+	return k.String()
+}
+
+// describeType describes the JSON value that fits a Go type.
+func describeType(t reflect.Type) string {
+	switch t.Kind() {
+	case reflect.Uint32:
 		return "a whole number from 0 to 4294967295"
-	case t == "uint16" || t == "uint8":
+	case reflect.Uint16, reflect.Uint8:
 		return "a small whole number"
-	case t == "float64":
+	case reflect.Float64:
 		return "a number"
-	case t == "bool":
+	case reflect.Bool:
 		return "true or false"
-	case strings.HasPrefix(t, "[]"):
+	case reflect.Slice:
 		return "an array"
-	case t == "string":
+	case reflect.String:
 		return "a string"
 	}
 	return "an object"

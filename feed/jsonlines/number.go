@@ -1,9 +1,8 @@
 package jsonlines
 
 import (
-	"encoding/json"
+	"errors"
 	"math"
-	"reflect"
 	"strconv"
 	"strings"
 )
@@ -12,62 +11,42 @@ import (
 // which routers write for an IAID.
 type whole uint32
 
-// UnmarshalJSON takes a whole number as scripts write it. Its error is a *json.UnmarshalTypeError.
+// errNumber is the error for a value that is no number of the wanted kind. jsonError adds the member and the kind.
+var errNumber = errors.New("wrong number")
+
+// UnmarshalJSON takes a whole number as scripts write it.
 func (w *whole) UnmarshalJSON(text []byte) error {
 	if digits, is := strings.CutPrefix(normalize(strings.Trim(string(text), `"`)), "0x"); is {
 		n, err := strconv.ParseUint(digits, 16, 32)
-		if err != nil {
-			return mistyped(text, reflect.TypeFor[uint32]())
-		}
 		*w = whole(n)
-		return nil
+		return err
 	}
-	n, err := number(text, reflect.TypeFor[uint32]())
-	if err == nil && (n < 0 || n > math.MaxUint32 || n != math.Trunc(n)) {
-		err = mistyped(text, reflect.TypeFor[uint32]())
+	n, err := number(text)
+	if n < 0 || n > math.MaxUint32 || n != math.Trunc(n) {
+		return errNumber
 	}
-	if err == nil {
-		*w = whole(n)
-	}
+	*w = whole(n)
 	return err
 }
 
 // seconds is a number of seconds, which may be written as text, too.
 type seconds float64
 
-// UnmarshalJSON takes a number of seconds as scripts write it. Its error is a *json.UnmarshalTypeError.
+// UnmarshalJSON takes a number of seconds as scripts write it.
 func (s *seconds) UnmarshalJSON(text []byte) error {
-	n, err := number(text, reflect.TypeFor[float64]())
-	if err == nil {
-		*s = seconds(n)
-	}
+	n, err := number(text)
+	*s = seconds(n)
 	return err
 }
 
 // number reads a JSON number, or a JSON string that has one, as some scripts write numbers.
-func number(text []byte, want reflect.Type) (float64, error) {
+func number(text []byte) (float64, error) {
 	digits := strings.TrimSpace(strings.Trim(string(text), `"`))
 	n, err := strconv.ParseFloat(digits, 64)
 	if err != nil || strings.Trim(digits, "+-.0123456789eE") != "" {
-		return 0, mistyped(text, want)
+		return 0, errNumber
 	}
 	return n, nil
-}
-
-// mistyped returns the error that encoding/json would return for a value of the wrong type.
-func mistyped(text []byte, want reflect.Type) error {
-	kind := "number " + string(text[:min(len(text), 40)])
-	switch text[0] {
-	case '"':
-		kind = "string"
-	case '{':
-		kind = "object"
-	case '[':
-		kind = "array"
-	case 't', 'f':
-		kind = "bool"
-	}
-	return &json.UnmarshalTypeError{Value: kind, Type: want}
 }
 
 // normalize returns a keyword in lower case, and without surrounding spaces.
