@@ -114,8 +114,8 @@ func everywhere(t testingT, logs []*raft.Log) *FSM {
 	return whole
 }
 
-// TestConflictCells applies every cell of the table of store/internal/rules/DESIGN.md, with batches of two sources. What is known is source m's, of
-// second 50; the news is m's own, or a lower or higher name's, of a second before, of the same and of one after.
+// TestConflictCells applies batches of two sources. What is known is source m's, of second 50; the news is m's own, or a lower or higher
+// name's, of a second before, of the same and of one after. Only a release by its own client ends another source's lease.
 func TestConflictCells(t *testing.T) {
 	slowtest.Skip(t)
 	lease, given := upsert(1), release(1)
@@ -139,12 +139,12 @@ func TestConflictCells(t *testing.T) {
 		{"renewal of a lease in force", live, lease, cells{same: true, lowNewer: true, highEqual: true, highNewer: true}},
 		{"another client's lease beside one in force", live, of(9, lease), cells{same: true, lowNewer: true, highEqual: true, highNewer: true}},
 		{"a lease that has ended", ended, lease, cells{same: true, lowNewer: true, highNewer: true}},
-		{"another client's lease beside one that has ended", ended, of(9, lease), cells{same: true, lowNewer: true, highNewer: true}},
+		{"another client's lease beside one that has ended", ended, of(9, lease), all},
 		{"a lease that was swept", swept, lease, all},
 		{"another client's lease beside one that was swept", swept, of(9, lease), all},
-		{"a lease that has run out", expired, lease, cells{same: true, lowNewer: true, highNewer: true}},
-		{"another client's lease beside one that has run out", expired, of(9, lease), cells{same: true, lowNewer: true, highNewer: true}},
-		{"a lease of which its server said that it has run out", saidOver, lease, cells{same: true, lowNewer: true, highNewer: true}},
+		{"a lease that has run out", expired, lease, all},
+		{"another client's lease beside one that has run out", expired, of(9, lease), all},
+		{"a lease of which its server said that it has run out", saidOver, lease, all},
 		{"expiry of a lease in force", live, over, cells{same: true}},
 		{"expiry of a lease that has run out", expired, over, none},
 		{"end of a lease in force", live, given, cells{same: true, lowEqual: true, lowNewer: true, highEqual: true, highNewer: true}},

@@ -75,8 +75,6 @@ func TestConflictsThatShow(t *testing.T) {
 			s.say("a", 51, pd)
 			s.say("b", 50, theirs)
 		}, []string{"2001:db8:a:8000::/56 client older: b 000109 1 50 active | a 00010001 1 51 active"}},
-		{"what won has gone, and the other not come again", func(s *story) { s.say("a", 51, lease); s.say("b", 50, other); s.say("a", 60, end) },
-			[]string{key + " ended older: b 000109 1 50 active | a 00010001 1 51 deleted"}},
 		{"three sources", func(s *story) { s.say("a", 50, lease); s.say("b", 51, other); s.say("c", 52, of(8, lease)) },
 			[]string{key + " client older: a 00010001 1 50 active | c 000108 1 52 active", key + " client older: b 000109 1 51 active | c 000108 1 52 active"}},
 
@@ -90,6 +88,7 @@ func TestConflictsThatShow(t *testing.T) {
 		{"what lost has won", func(s *story) { s.say("a", 51, lease); s.say("b", 50, other); s.say("b", 60, other) },
 			[]string{key + " client older: a 00010001 1 51 active | b 000109 1 60 active"}},
 		{"what lost has ended it", func(s *story) { s.say("a", 51, lease); s.say("b", 50, other); s.say("b", 60, of(9, end)) }, nil},
+		{"what won has gone, and left it to the other", func(s *story) { s.say("a", 51, lease); s.say("b", 50, other); s.say("a", 60, end) }, nil},
 		{"a lease that two end", func(s *story) { s.say("a", 50, lease); s.say("b", 60, end); s.say("a", 61, end) }, nil},
 		{"what won has gone over to the other", func(s *story) { s.say("a", 51, lease); s.say("b", 50, other); s.say("a", 53, other) }, nil},
 		{"a full statement without it", func(s *story) { s.say("a", 51, lease); s.say("b", 50, other); s.clock++; s.sweep("b") }, nil},

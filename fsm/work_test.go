@@ -61,7 +61,7 @@ func TestWorkOfAnEntryDoesNotGrowWithTheState(t *testing.T) {
 		t.Logf("%-12s most steps %8.0f %8.0f, octets %8.0f %8.0f; all steps %9.0f %9.0f", x.name, x.steps, y.steps, x.octets, y.octets, x.all, y.all)
 		// Maps and slabs grow in steps, so octets are a coarse measure. They are for copies, which take only one statement.
 		if y.steps > growth*x.steps+1000 || y.octets > growth*x.octets+(4<<20) {
-			t.Errorf("%s: one entry does more work in a larger state", x.name)
+			t.Errorf("%s: one entry does more work in a larger state, most in the chapters %q and %q", x.name, x.chapter, y.chapter)
 		}
 	}
 	sum := func(all []work) (n float64) {
@@ -77,7 +77,7 @@ func TestWorkOfAnEntryDoesNotGrowWithTheState(t *testing.T) {
 
 // work is what the entries of one type did: the most steps and octets of one entry, and the steps of all.
 type work struct {
-	name               string
+	name, chapter      string // the chapter has the entry with most steps
 	steps, octets, all float64
 }
 
@@ -102,7 +102,10 @@ func measure(t *testing.T, program string, s *workload) (out []work) {
 		if at < 0 {
 			at, out = len(out), append(out, work{name: name})
 		}
-		out[at] = work{name, max(out[at].steps, steps), max(out[at].octets, octets), out[at].all + steps}
+		if steps > out[at].steps {
+			out[at].chapter = s.chapters[i]
+		}
+		out[at] = work{name, out[at].chapter, max(out[at].steps, steps), max(out[at].octets, octets), out[at].all + steps}
 	}
 	return out
 }

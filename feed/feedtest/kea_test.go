@@ -109,7 +109,7 @@ func (k *Kea) Start() {
 // compacting tells from what a Kea wrote before it ended that its lease files are being compacted.
 func compacting(output string) bool {
 	return strings.Contains(output, "lease file cleanup is in progress") || strings.Contains(output, "cannot lock socket lockfile") ||
-		strings.Contains(output, "HTTP requests: bind: Address already in use")
+		strings.Contains(output, "HTTP requests: bind: Address already in use") || strings.Contains(output, "Unable to read PID from file") // kea-lfc is writing it
 }
 
 // Try sends a command with its arguments, and decodes those of the answer into into, if there are any. A result other than 0

@@ -108,9 +108,10 @@ func TestPrefixGivenTwice(t *testing.T) {
 	f.heal()
 	f.requireLeases()
 	awaitRoute(second)
-	f.await(f.s, "the conflict is listed", func() (netip.Addr, bool) {
-		out, err := f.relay.TryRun(f.Nodes[0].Binary, "bindings", "--conflicts", f.clusterFlag())
-		return u.address, err == nil && strings.Contains(out, "two clients")
+	// A known case with three faults: the wipe counts as a release of the first client, so no conflict is listed. Its renewal settles that.
+	f.await(f.s, "the loss is named", func() (netip.Addr, bool) {
+		out, err := f.relay.TryRun(f.Nodes[0].Binary, "sources", f.clusterFlag())
+		return u.address, err == nil && strings.Contains(out, "no longer lists 1 lease")
 	})
 
 	historyPause(t.Context(), 2*time.Second)

@@ -178,7 +178,7 @@ func (v FactsView) CountDeletions(name string) map[string]int {
 		for i := range all {
 			x := &all[i]
 			isKept := func(y copies.Fact) bool {
-				return y.IsAnswer && y.Server.Source == x.Server.Source && y.IsOfClient(x) && y.Server.Looked > x.Seen+source.OnTheWay
+				return y.IsAnswer && y.Held && y.Server.Source == x.Server.Source && y.IsOfClient(x) && y.Server.Looked > x.Seen+source.OnTheWay
 			}
 			if x.End == copies.Deleted && !x.Held && !x.Renewed && x.Server.SourceName == name && slices.ContainsFunc(all, isKept) {
 				counts[x.Server.Agent]++

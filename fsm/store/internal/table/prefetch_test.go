@@ -41,7 +41,7 @@ func TestBatchEqualsItsChanges(t *testing.T) {
 	slowtest.Skip(t)
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		whole, single := storetest.NewAtNewestLevel(), store.New()
+		whole, single := storetest.NewAtNewestLevel(), storetest.NewAtNewestLevel()
 		for i := range 30 {
 			b := store.Batch{Index: uint64(i + 1), Clock: storetest.BenchStart + binding.Time(i*1000), Source: "kea"}
 			for range r.IntN(3 * btree.PrefetchAhead) {
