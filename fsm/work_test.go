@@ -94,6 +94,9 @@ func measure(t *testing.T, program string, s *workload) (out []work) {
 		var more bool
 		_, err := fmt.Fscan(lines, &steps, &octets, &more)
 		errtest.Must(t, err)
+		if s.chapters[i] == recomputesBounds {
+			continue
+		}
 		if more && (i+1 == len(s.logs) || s.chapters[i+1] != s.chapters[i]) {
 			t.Fatalf("%s: the ticks have left work", s.chapters[i])
 		}
@@ -109,6 +112,9 @@ func measure(t *testing.T, program string, s *workload) (out []work) {
 	}
 	return out
 }
+
+// recomputesBounds is the chapter of the one tick that recomputes the bounds of pages. DESIGN.md lists that as work which grows.
+const recomputesBounds = "bounds"
 
 // workload is a log in chapters.
 type workload struct {
@@ -201,6 +207,8 @@ func busyLog(t *testing.T, size int) *workload {
 	s.complete(2, "new")
 	s.chapter("replace an agent")
 	s.clock += 2 * 3600_000
+	s.tick(1)
+	s.chapters = append(s.chapters, recomputesBounds)
 	s.chapter("overdue")
 	s.add(AppendForget(nil, "four", store.Forget{Agent: "new"}))
 	s.chapter("forget an agent")
