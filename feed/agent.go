@@ -53,6 +53,8 @@ type Agent struct {
 	clock  *clockCheck
 	family sourceFamily
 
+	subnets subnets
+
 	hasInstance bool       // whether the operator has set Config.Instance
 	server      ServerName // the DHCP server's name in the current epoch
 

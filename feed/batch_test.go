@@ -24,7 +24,7 @@ func fill(t *testing.T, config Config, now func() time.Time, state func(*sink)) 
 	config, err := config.complete()
 	errtest.Must(t, err)
 	w := newWindow(1 << 30)
-	s := &sink{config: config, window: w, bodies: newBufferPool(config.BatchOctets), now: now, onRefused: func(*ingestv1.Change, error) {}, onChanges: func(time.Time) {}, family: new(sourceFamily), loss: new(loss.Record)}
+	s := &sink{config: config, window: w, bodies: newBufferPool(config.BatchOctets), now: now, onRefused: func(*ingestv1.Change, error) {}, onChanges: func(time.Time) {}, subnets: new(subnets), family: new(sourceFamily), loss: new(loss.Record)}
 	state(s)
 	errtest.Must(t, s.Flush(t.Context()))
 	return w.pending
@@ -241,7 +241,7 @@ func TestNumbersOfRefusedBatchesAreGivenAgain(t *testing.T) {
 	refused := func() *window {
 		w := newWindow(1 << 20)
 		for i := range 3 {
-			s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, onChanges: func(time.Time) {}, family: new(sourceFamily), loss: new(loss.Record)}
+			s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, onChanges: func(time.Time) {}, subnets: new(subnets), family: new(sourceFamily), loss: new(loss.Record)}
 			errtest.Must(t, errors.Join(s.Change(t.Context(), leaseOf(i)), s.Flush(t.Context())))
 		}
 		if _, err := w.resume(0, 1<<20); err != nil {

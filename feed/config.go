@@ -34,6 +34,7 @@ type Config struct {
 	Logger      *slog.Logger      // nil: nothing is logged
 	Progress    Progress          // is notified of acknowledged leases; may be nil
 	Metrics     *Metrics          // exports the agent's metrics; may be nil
+	Version     string            // of Leasehold's own agent, for `leasehold sources`; other programs leave it empty
 	Advice      string            // advice for the operator; it is logged while no node accepts the agent's changes
 
 	BatchChanges int // maximum number of changes in a batch, 1 to MaxBatchChanges

@@ -27,7 +27,7 @@ func (a *Agent) runEpoch(ctx context.Context) error {
 	}()
 	s := &sink{
 		config: a.config, window: w, bodies: newBufferPool(a.config.BatchOctets), now: a.now,
-		clock: a.clock, family: &a.family, leftOut: &a.leftOut, loss: &a.loss,
+		clock: a.clock, family: &a.family, leftOut: &a.leftOut, loss: &a.loss, subnets: &a.subnets,
 		onRefused: a.refuse, onChanges: a.status.recordChange, onLeaseChanges: a.status.recordLeaseChange,
 		onSourceFailure: a.status.recordSourceFailure, onNoResync: a.status.recordNoResync,
 	}

@@ -16,7 +16,7 @@ import (
 func newHoldingSink(changes, octets int, now func() time.Time) *sink {
 	config, w := DefaultConfig(), newWindow(1<<30)
 	config.BatchChanges, config.BatchOctets, w.held.maxChanges, w.held.maxOctets = changes, octets, changes, octets
-	return &sink{config: config, window: w, bodies: newBufferPool(octets), now: now, onChanges: func(time.Time) {}, family: new(sourceFamily), loss: new(loss.Record)}
+	return &sink{config: config, window: w, bodies: newBufferPool(octets), now: now, onChanges: func(time.Time) {}, subnets: new(subnets), family: new(sourceFamily), loss: new(loss.Record)}
 }
 
 func TestRenewalsWaitUntilSomebodyDoes(t *testing.T) {

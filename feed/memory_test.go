@@ -16,7 +16,7 @@ import (
 func TestPendingIsBoundedInMemory(t *testing.T) {
 	const limit = 4 << 20
 	w := newWindow(limit)
-	s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(DefaultConfig().BatchOctets), now: time.Now, onChanges: func(time.Time) {}, family: new(sourceFamily), loss: new(loss.Record)}
+	s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(DefaultConfig().BatchOctets), now: time.Now, onChanges: func(time.Time) {}, subnets: new(subnets), family: new(sourceFamily), loss: new(loss.Record)}
 	before := heap()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // so that a push without room fails

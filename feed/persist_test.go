@@ -26,7 +26,7 @@ func (f *failing) Run(ctx context.Context, sink Sink) error {
 
 // persisting is a sink into a window without bounds.
 func persisting() *sink {
-	return &sink{config: DefaultConfig(), window: newWindow(1 << 40), bodies: newBufferPool(1000), now: time.Now, onChanges: func(time.Time) {}, family: new(sourceFamily), loss: new(loss.Record), onSourceFailure: func() {}}
+	return &sink{config: DefaultConfig(), window: newWindow(1 << 40), bodies: newBufferPool(1000), now: time.Now, onChanges: func(time.Time) {}, subnets: new(subnets), family: new(sourceFamily), loss: new(loss.Record), onSourceFailure: func() {}}
 }
 
 func TestPersistentSourceBeginsAgain(t *testing.T) {

@@ -82,7 +82,7 @@ func (a *Agent) report() *ingestv1.Report {
 	out := &ingestv1.Report{Instance: a.config.Instance, ClockMs: now.Add(a.config.Host.Offset()).UnixMilli(), LagMs: milliseconds(s.Lag),
 		ChangeAgeMs: ageOf(s.LastChange, now), ResyncAgeMs: ageOf(s.LastResync, now), UnchangedMs: ageOf(a.status.unchangedSince(), now),
 		RefusedChanges: a.Totals().Refused, RefusedRecords: s.Condition.Refused, Trouble: clip(s.Condition.joinTexts(), maxTrouble),
-		Away:      &away,
+		Away: &away, Version: &a.config.Version,
 		PairState: clip(s.Condition.PairState, maxTrouble)}
 	out.Problems, out.ReadsChanges = s.Condition.problems(), s.Condition.ReadsChanges
 	if service := s.Condition.Service; service != nil {

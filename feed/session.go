@@ -39,6 +39,8 @@ type session struct {
 	hello  time.Time // when the Hello was sent
 	asked  time.Time // when the newest Look arrived
 
+	subnetsSent time.Time // when the subnets that the node has got had changed
+
 	looks  chan *ingestv1.Look   // capacity 1: the node's request for a look
 	looked chan *ingestv1.Looked // capacity 1: passes the result of a look to the sending goroutine
 
@@ -239,7 +241,11 @@ func (s *session) report() error {
 	default:
 		return nil
 	}
-	return s.stream.SendMsg(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Report{Report: s.agent.report()}})
+	report := s.agent.report()
+	if len(report.GetRelationships()) > 0 {
+		report.Subnets, s.subnetsSent = s.agent.subnets.reportIfNewer(s.subnetsSent, s.now())
+	}
+	return s.stream.SendMsg(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Report{Report: report}})
 }
 
 // sendLooked sends the answer to the node's request for a look, if there is one.

@@ -63,6 +63,8 @@ type sink struct {
 	onNoResync      func()        // called when the source announces that it makes no resync
 	leftOut         *look.LeftOut // the leases that the cluster has refused; may be nil in tests
 
+	subnets *subnets
+
 	checkName func() error // ends the epoch if the server's name has changed; may be nil in tests
 
 	body       *[]byte   // the batch being filled; nil before its first change
@@ -112,6 +114,7 @@ func (s *sink) EndResync(ctx context.Context) error {
 		return err
 	}
 	s.loss.ForgetUndelivered()
+	s.subnets.endResync()
 	return nil
 }
 
@@ -147,6 +150,7 @@ func (s *sink) Change(ctx context.Context, c *ingestv1.Change) error {
 		size = ingestv1.Upsert4Size(lease4)
 	default: // the generated code returns the error for a name that is not UTF-8
 		lease, lease4, size = nil, nil, proto.Size(c)
+		s.subnets.note(c)
 	}
 	need := protowire.SizeTag(fieldChanges) + protowire.SizeBytes(size)
 	if need > MaxBatchOctets {

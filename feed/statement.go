@@ -83,7 +83,9 @@ func (s *sink) BeginResync(ctx context.Context, st Statement) error {
 		st.Memory = loss.SpareMemory()
 	}
 	s.trustsClock, s.resync = !doubtful && !st.All, st
-	s.resyncing = true
+	if s.resyncing = true; st.Links {
+		s.subnets.beginResync()
+	}
 	s.sent.forget() // the resync may end leases without naming them
 	return s.window.push(ctx, &batch{content: resyncBegin, body: mem.SliceBuffer(st.encode()), taken: s.now()})
 }

@@ -26,7 +26,7 @@ func TestEndTellsTheServersClock(t *testing.T) {
 		{Statement{Clock: true, All: true}, 0, 0},
 	} {
 		w := newWindow(1 << 20)
-		s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: func() time.Time { return time.Unix(1_795_000_000, 0) }, onChanges: func(time.Time) {}, family: new(sourceFamily), loss: new(loss.Record)}
+		s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: func() time.Time { return time.Unix(1_795_000_000, 0) }, onChanges: func(time.Time) {}, subnets: new(subnets), family: new(sourceFamily), loss: new(loss.Record)}
 		ended := new(ingestv1.ResyncEnd)
 		s.ExpiredUntil(tc.expiredUntil)
 		err := errors.Join(s.BeginResync(t.Context(), tc.Statement), s.EndResync(t.Context()), proto.Unmarshal(w.pending[1].body.ReadOnlyData(), ended))
@@ -44,7 +44,7 @@ func TestClockPutForward(t *testing.T) {
 	clock.local.Lead = func() time.Duration { return lead }
 	clock.recordLifetime(5400)
 	w := newWindow(1 << 20)
-	s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, onChanges: func(time.Time) {}, family: new(sourceFamily), loss: new(loss.Record), clock: clock}
+	s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, onChanges: func(time.Time) {}, subnets: new(subnets), family: new(sourceFamily), loss: new(loss.Record), clock: clock}
 	begin := func(st Statement) uint64 {
 		t.Helper()
 		errtest.Must(t, s.BeginResync(t.Context(), st))

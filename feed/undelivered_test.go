@@ -52,7 +52,7 @@ func TestUndeliveredLeases(t *testing.T) {
 		for _, e := range tc.epochs {
 			w := newWindow(1 << 20)
 			s := &sink{config: DefaultConfig(), window: w, bodies: newBufferPool(1000), now: time.Now, onChanges: func(time.Time) {},
-				family: new(sourceFamily), loss: &left}
+				subnets: new(subnets), family: new(sourceFamily), loss: &left}
 			errtest.Must(t, s.BeginResync(t.Context(), e.Statement))
 			errtest.Must(t, s.Change(t.Context(), e.change))
 			errtest.Must(t, s.EndResync(t.Context()))

@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/forward"
 	"github.com/leasehold/leasehold/cluster/ingest"
+	"github.com/leasehold/leasehold/fsm/store"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -20,6 +21,9 @@ type Reports interface {
 	RequestResync(sources ...string)
 	Forgot(source, instance string)
 }
+
+// OldAgent is the version of an agent that is too old to report one.
+const OldAgent = "<=0.8.0"
 
 // reportsTimeout limits the wait for the agents' reports from the leader. After that, sources are listed without reports.
 const reportsTimeout = 2 * time.Second
@@ -35,8 +39,15 @@ func (s *Service) addAgents(ctx context.Context, forwarded bool, out *adminv1.So
 		out.AgentsMissing = cluster.ErrNotLeader.Error()
 	case addr == "":
 		out.LeadingMs = s.leading()
-		for _, r := range s.reports.Reports() {
-			addAgent(out, r.Source, agent(r, time.Now()))
+		reports, now := s.reports.Reports(), time.Now()
+		for i, r := range reports {
+			a := agent(r, now)
+			for k := max(i-store.MaxAgents, 0); k < min(i+store.MaxAgents, len(reports)); k++ { // they are sorted by source
+				if names := reports[i].SubnetsBeyond(&reports[k], now); len(names) > 0 {
+					a.Unshared = append(a.Unshared, &adminv1.UnsharedSubnets{Partner: reports[k].Report.GetInstance(), Names: names[:min(len(names), 5)], Count: uint32(len(names))})
+				}
+			}
+			addAgent(out, r.Source, a)
 		}
 	default:
 		theirs, err := s.leaderSources(ctx, addr)
@@ -107,14 +118,18 @@ func agent(r ingest.Report, now time.Time) *adminv1.Agent {
 	out := &adminv1.Agent{Instance: x.GetInstance(), Connected: r.Connected, ReportAgeMs: uint64(max(0, now.Sub(r.Received).Milliseconds())),
 		LagMs: x.GetLagMs(), ChangeAgeMs: x.ChangeAgeMs, ResyncAgeMs: x.ResyncAgeMs, RefusedChanges: x.GetRefusedChanges(),
 		RefusedRecords: x.GetRefusedRecords(), AgentSkewMs: skew, Trouble: x.GetTrouble(), UnchangedMs: x.UnchangedMs, ReadsChanges: x.GetReadsChanges(),
-		PairState: x.GetPairState()}
+		PairState: x.GetPairState(), Version: x.GetVersion()}
+	if x.Version == nil && x.Away != nil { // other programs seldom send that field
+		out.Version = OldAgent
+	}
 	for _, p := range x.GetProblems() {
 		out.Problems = append(out.Problems, &adminv1.Problem{Code: p.GetCode(), Text: p.GetText(), Link: p.GetLink()})
 	}
 	for _, p := range x.GetRelationships() {
 		out.Relationships = append(out.Relationships, &adminv1.Relationship{Name: p.GetName(), Mode: p.GetMode(), State: p.GetState(), Scopes: p.GetScopes(),
 			Partner: p.GetPartner(), PartnerState: p.GetPartnerState(), PartnerScopes: p.GetPartnerScopes(), Interrupted: p.GetInterrupted(),
-			DisabledBy: p.GetDisabledBy(), SendsNoLeases: p.GetSendsNoLeases(), UnusualMs: p.GetUnusualMs(), PatienceMs: p.GetPatienceMs()})
+			DisabledBy: p.GetDisabledBy(), SendsNoLeases: p.GetSendsNoLeases(), UnusualMs: p.GetUnusualMs(), PatienceMs: p.GetPatienceMs(),
+			NormalMs: p.GetNormalMs(), SyncsNoLeases: p.GetSyncsNoLeases()})
 	}
 	for _, d := range x.GetDeclined() {
 		if out.Declined == nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/forward"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/proof"
 	"github.com/leasehold/leasehold/internal/shell"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -53,11 +54,53 @@ func (s *Service) FollowAgents(ctx context.Context) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	for {
-		s.reports.miss(s.abandoned())
+		s.findAbsences()
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
 			return
+		}
+	}
+}
+
+func (s *Service) findAbsences() {
+	abandoned := s.abandoned()
+	s.reports.noteSilence(s.measureSilence(), abandoned != nil)
+	s.reports.miss(abandoned)
+}
+
+// silence says for how long no agent of a source has given a proof. All nodes have the proofs, so a new leader need not wait to learn that
+// agents are gone.
+type silence struct {
+	lasted      time.Duration
+	beganBefore bool // whether it began under another leader
+}
+
+// measureSilence returns the age of each source's newest proof. It leaves out the sources of agents that prove only from time to time.
+func (s *Service) measureSilence() map[string]time.Duration {
+	v, ages := s.sessions.View(), map[string]time.Duration{}
+	defer v.Release()
+	for _, x := range s.sessions.Sources() {
+		status, _ := v.Proofs(x.Name)
+		var newest binding.Time
+		for _, a := range status.Agents {
+			newest = max(newest, a.Complete)
+		}
+		if newest > 0 && !slices.ContainsFunc(status.Agents, func(a proof.Agent) bool { return a.Polls }) {
+			ages[x.Name] = v.Clock().Sub(newest)
+		}
+	}
+	return ages
+}
+
+func (r *reports) noteSilence(ages map[string]time.Duration, leads bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	before := r.silent
+	r.silent = map[string]silence{}
+	for source, age := range ages {
+		if age >= agentRestart {
+			r.silent[source] = silence{age, !leads || before[source].beganBefore}
 		}
 	}
 }
@@ -112,6 +155,9 @@ func (r *reports) miss(abandoned map[string][]string) {
 		a := r.absent[source]
 		if a == nil {
 			a = &absence{since: now, earlier: !r.leads}
+			if silent := r.silent[source]; a.earlier && (silent.beganBefore || silent.lasted >= agentGrace) {
+				a.since, a.earlier = now.Add(-silent.lasted), false
+			}
 			r.absent[source] = a
 		}
 		a.agents = agents
@@ -141,7 +187,7 @@ func (r *reports) addAbsent(list []Report) []Report {
 			}
 		}
 		for _, agent := range a.agents {
-			if !known && a.told {
+			if !known {
 				last := Report{Source: source, Received: a.since, Report: &ingestv1.Report{Instance: agent, ClockMs: a.since.UnixMilli()}}
 				list = append(list, last.saying(gone.text, gone))
 			}

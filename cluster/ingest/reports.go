@@ -28,6 +28,8 @@ type Report struct {
 	Report    *ingestv1.Report // the report's content; the caller must not modify it
 	Received  time.Time        // when the report arrived, by this node's clock
 	Connected bool             // whether the agent's session is still open
+
+	subnets subnets
 }
 
 // reporter identifies one agent of a source.
@@ -57,6 +59,7 @@ type reports struct {
 	mu     sync.Mutex
 	newest map[reporter]*storedReport
 	absent map[string]*absence // by source
+	silent map[string]silence  // by source, as of the last call of noteSilence
 	leads  bool                // whether this node led when miss was called last
 }
 
@@ -71,6 +74,11 @@ func (r *reports) take(s *localSession, in *ingestv1.Report) {
 	in.ProtoReflect().SetUnknown(nil)
 	in.Problems, in.Declined = problemsOf(in), declinedOf(in)
 	in.Relationships = relationshipsOf(in)
+	if in.Version != nil {
+		*in.Version = clip(in.GetVersion(), maxInstance)
+	}
+	hasSubnets := in.Subnets != nil
+	known := takeSubnets(in, r.now())
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s.gone {
@@ -89,7 +97,10 @@ func (r *reports) take(s *localSession, in *ingestv1.Report) {
 		k = &storedReport{}
 		r.newest[key] = k
 	}
-	k.Report = Report{Source: key.source, Report: in, Received: r.now(), Connected: true}
+	if !hasSubnets && k.session == s {
+		known = k.subnets
+	}
+	k.Report = Report{Source: key.source, Report: in, Received: r.now(), Connected: true, subnets: known}
 	if again && k.session != nil && k.session != s {
 		k.turns, k.turned = k.turns+1, r.now()
 	}
@@ -221,7 +232,10 @@ func (r *reports) list() []Report {
 // Reports returns the newest report of every agent that is connected to this node as the leader, or was connected in the last ten minutes. If
 // all agents of a source have disconnected (see FollowAgents), Reports adds a report for each missing agent. The result is sorted by source
 // and instance.
-func (s *Service) Reports() []Report { return s.reports.list() }
+func (s *Service) Reports() []Report {
+	s.findAbsences() // a new leader may be asked before FollowAgents comes to it
+	return s.reports.list()
+}
 
 // StartAgain asks all connected agents for a resync.
 func (s *Service) StartAgain() { s.local.startAgain(func(string) bool { return true }) }

@@ -66,7 +66,7 @@ groups:
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"pair-not-serving\"})"
         for: 60s
         annotations:
-          summary: "{{ $labels.subject }}: No server of a pair is seen to serve some of its clients, for longer than a restart takes."
+          summary: "{{ $labels.subject }}: No server of a pair is seen to serve some of its clients, for longer than a restart takes. It is critical if it is seen to serve nobody."
           description: "New customers get no lease, and the others go offline when theirs end. With load-balancing, that may be half of them. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#pair-not-serving."
       - alert: LeaseholdPairDegraded
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"pair-degraded\"})"
@@ -74,6 +74,12 @@ groups:
         annotations:
           summary: "{{ $labels.subject }}: A pair is not in its normal state, for longer than a restart takes. Usually its servers do not exchange leases."
           description: "When the server that serves fails, its partner may not take over, or may give addresses in use to other customers. Customers whose relays do not reach the server that serves get no lease now. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#pair-degraded."
+      - alert: LeaseholdPairDiffers
+        expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"pair-differs\"})"
+        for: 300s
+        annotations:
+          summary: "{{ $labels.subject }}: One server of a pair lacks subnets, subnet ids, pools or leases of the other. Or a Kea with a lease file fetches no leases when it returns."
+          description: "A server may give addresses in use to other customers, at the latest when its partner fails. Kea gives no lease in a subnet that its partner lacks. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#pair-differs."
       - alert: LeaseholdSubnetGone
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"subnet-gone\"})"
         for: 60s
@@ -126,7 +132,7 @@ groups:
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-incomplete\"})"
         for: 300s
         annotations:
-          summary: "{{ $labels.subject }}: The cluster has leases of a relay that it does not get: its stanza hides them, its queries do not select them, or its answer lacked them."
+          summary: "{{ $labels.subject }}: The cluster has leases of a relay that it does not get. A rehearsal shows that its stanza hides them or refuses its query, or that they lack its relay-id. Or its queries do not select them, or its answer lacked them."
           description: "After a restart the relay has no route for these customers until they renew. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#relay-incomplete."
       - alert: LeaseholdRelayIdShared
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"relay-id-shared\"})"
@@ -264,7 +270,7 @@ groups:
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leases-no-relay-data\"})"
         for: 3600s
         annotations:
-          summary: "{{ $labels.subject }}: Ten or more leases on links with a relay have no relay data. Fewer, and those on other links, are a note: their clients may need no relay."
+          summary: "{{ $labels.subject }}: The newest leases of a link have no relay data, and a relay needs it. Or ten or more leases on links with a relay have none. Fewer, and those on other links, are a note: their clients may need no relay."
           description: "Queries by relay-id and remote-id do not find these leases: after a restart of their relay, these customers have no route. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#leases-no-relay-data."
       - alert: LeaseholdLeasesFalling
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"leases-falling\"})"

@@ -31,6 +31,13 @@ type relationship struct {
 	state, partner string    // partner is empty if dhcpd does not hear it
 	unusualSince   time.Time // zero once both have been normal for reportLag
 	lastUnusual    time.Time
+	isHeldBack     bool
+}
+
+// isHeldBack reports whether dhcpd answers nobody because of the last state that it has heard of its partner, whatever its own is. See
+// dhcp_failover_set_service_state in its server/failover.c.
+func (s failoverState) isHeldBack() bool {
+	return slices.Contains([]string{"partner-down", "potential-conflict", "conflict-done", "resolution-interrupted"}, s.partner)
 }
 
 // heardState returns the partner's state if it is current. The file keeps the last one that dhcpd has heard.
@@ -55,7 +62,7 @@ func (r *relationships) note(states failoverStates, stopped bool, now time.Time)
 	}
 	maps.DeleteFunc(r.pairs, func(name string, _ relationship) bool { return states[name].my == "" })
 	for name, s := range states {
-		before, next := r.pairs[name], relationship{state: s.my, partner: s.heardState()}
+		before, next := r.pairs[name], relationship{state: s.my, partner: s.heardState(), isHeldBack: s.isHeldBack()}
 		if stopped {
 			next = relationship{state: stoppedState}
 		}
@@ -83,9 +90,16 @@ func (r *relationships) report(now time.Time) *feed.Service {
 	var s feed.Service
 	for _, name := range slices.Sorted(maps.Keys(r.pairs)) {
 		p := r.pairs[name]
-		s.Relationships = append(s.Relationships, &ingestv1.Relationship{Name: toUTF8(strings.Trim(name, `"`)), Mode: "failover",
+		x := &ingestv1.Relationship{Name: toUTF8(strings.Trim(name, `"`)), Mode: "failover",
 			State: toUTF8(p.state), PartnerState: toUTF8(p.partner),
-			UnusualMs: uint64(now.Sub(cmp.Or(p.unusualSince, now)).Milliseconds()), PatienceMs: uint64(restartTime.Milliseconds())})
+			UnusualMs: uint64(now.Sub(cmp.Or(p.unusualSince, now)).Milliseconds()), PatienceMs: uint64(restartTime.Milliseconds())}
+		if p.state == "normal" && p.partner == "normal" {
+			x.NormalMs = uint64(now.Sub(p.lastUnusual).Milliseconds())
+		}
+		if p.isHeldBack {
+			x.DisabledBy = "partner"
+		}
+		s.Relationships = append(s.Relationships, x)
 	}
 	return &s
 }

@@ -15,6 +15,8 @@ type Entry struct {
 	Changed         Time   // cluster time of the last change of this entry (RFC 7653: time of change)
 	Change          uint64 // sequence number of the last change of this entry (see History)
 	Source          uint16 // number of the source that owns the binding
+	Generation      uint8  // with Source, it stands for the agent that has sent the binding
+	IsUnshared      bool   // whether no other server is known to have it, or to have just deleted it
 	Chain           Chain
 	Options         []byte // client options
 

@@ -81,6 +81,7 @@ func (c *Cursor) unpack(r record.Record, out *binding.Client) (matched bool) {
 		}
 		e.LastTransaction, e.Change, e.Changed, e.Source = p.LastTransaction(), p.Change(), record.ChangeTime(p.Change()), p.Source()
 		e.Chain, e.Stamp = chain, p.Stamp()
+		e.Generation, e.IsUnshared = p.Generation(), !p.HasOtherClaims() && !p.Replaced()
 		if c.st.sources.HasGrace() && e.State == binding.Active {
 			e.GraceUntil, e.Extended = c.st.sources.GraceUntil(p, e), p.Reprieved() && !p.IPv4() && p.Until() >= p.Expiry()
 		}

@@ -17,6 +17,15 @@ func (v *View) facts() rules.FactsView {
 	return rules.FactsView{Table: &v.table, Sources: &v.sources, Withheld: &v.withheld}
 }
 
+// AgentOf returns the agent whose server has an active binding; "" if that is no single agent, or if its server has lost the binding.
+func (v *View) AgentOf(e *binding.Entry) string {
+	servers := v.sources.Servers()
+	if origin := servers.Of(e.Source, e.Generation); !origin.IsLost {
+		return origin.Server.Agent
+	}
+	return ""
+}
+
 // Grace returns how long an overdue lease is kept.
 func (v *View) Grace() time.Duration { return time.Duration(v.sources.Grace) * time.Millisecond }
 

@@ -66,14 +66,15 @@ func (x *restrictor) permits(view binding.View, link binding.LinkID, e *binding.
 	if x.link != link {
 		x.link, x.linkVisible = link, holdsLink(x.links, view.LinkPrefixes(link))
 	}
-	if x.linkVisible {
-		return true
-	}
-	if len(e.Chain) == 0 {
+	return x.linkVisible || x.permitsChain(e.Chain)
+}
+
+func (x *restrictor) permitsChain(c binding.Chain) bool {
+	if len(c) == 0 {
 		return false
 	}
-	if x.chain != &e.Chain[0] {
-		x.chain, x.chainVisible = &e.Chain[0], x.holdsChain(e.Chain)
+	if x.chain != &c[0] {
+		x.chain, x.chainVisible = &c[0], x.holdsChain(c)
 	}
 	return x.chainVisible
 }

@@ -171,7 +171,8 @@ func TestOneSlipShutsNobodyOut(t *testing.T) {
 	apply(0, "has version 1", "relays: ["+here+", "+idle+"]")
 	apply(1, "has no content", "# The cluster's policy\n", "--force")
 	apply(1, "no relay could ask any more", "version: 1")
-	apply(0, "- relay here", "{version: 1, relays: ["+idle+"]}", "--dry-run") // it has never asked
+	apply(0, "- relay idle", "{version: 1, relays: ["+here+"]}", "--dry-run")
+	apply(1, "here would lose 10 of its 10 IPv6 leases", "{version: 1, relays: ["+idle+"]}") // it has never asked
 
 	node := s.c.Nodes[0]
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "an answer over UDP", func() bool {
@@ -180,7 +181,7 @@ func TestOneSlipShutsNobodyOut(t *testing.T) {
 	})
 	apply(1, "in use: ::1 (relay here) at node1", "{version: 1, relays: ["+idle+"]}")
 	errtest.Must(t, s.ask(0, sceneQuery))
-	apply(0, "will no longer see 10 leases, 10 OF THEM ITS OWN", "{version: 1, relays: ["+here+"], requestors: [{prefixes: ['::1/128'], restricted: {links: ['3fff::/64']}}]}")
+	apply(0, "will no longer see 10 leases, 10 OF THEM ITS OWN", "{version: 1, relays: ["+here+"], requestors: [{prefixes: ['::1/128'], restricted: {links: ['3fff::/64']}}]}", "--force")
 	s.says("has version 3", "policy", "rollback")
 
 	cfg, _, err := config.Load(node.Config, nil)
@@ -193,7 +194,7 @@ func TestOneSlipShutsNobodyOut(t *testing.T) {
 	errtest.Must(t, errors.Join(node.Kill(), node.Start()))
 	apply(1, "in use: ::1 (relay here) at node1", "{version: 3, relays: ["+idle+"]}")
 	errtest.Must(t, errors.Join(node.Kill(), os.Remove(memory), node.Start()))
-	apply(1, "::1 (relay here), the relay of 10 leases", "{version: 3, relays: ["+idle+"]}")
+	apply(1, "here would lose 10", "{version: 3, relays: ["+idle+"]}")
 	apply(0, "leasehold policy rollback 3", "version: 3", "--force")
 	requireAllowed(t, false, node)
 	s.says("-relay here, -relay idle", "policy", "history")

@@ -108,7 +108,8 @@ func TestARelayHasTheSameLeasesEverywhere(t *testing.T) {
 	requireSame := func(name string) (leases []string) {
 		t.Helper()
 		var counted struct{ Leases int }
-		errtest.Must(t, json.Unmarshal([]byte(clitest.JSONLines(t, node, "relays", name)[0]), &counted))
+		_, relay, _ := clitest.Run(t, "relays", name, "--json", "--cluster", node.GRPC) // its status is that of the rehearsal
+		errtest.Must(t, json.NewDecoder(strings.NewReader(relay)).Decode(&counted))
 		lists := map[string][]string{}
 		for _, flag := range []string{"--relay", "--relay-id"} {
 			for _, line := range clitest.JSONLines(t, node, "bindings", flag, name) {

@@ -147,6 +147,12 @@ func (s relayScene) says(want string, args ...string) string {
 	return untilSaid(s.T, s.c, 0, want, args...)
 }
 
+// fails waits until `leasehold relays NAME` prints a text, and says that the relay may not get all of its leases.
+func (s relayScene) fails(want, name string) string {
+	s.Helper()
+	return untilSaid(s.T, s.c, 1, want, "relays", name)
+}
+
 func TestRelayThatMayNotAsk(t *testing.T) {
 	s := newRelayScene(t, 1, "requestors=[]")
 	s.push(0, 10, sceneLease(sceneRelay))
@@ -154,7 +160,7 @@ func TestRelayThatMayNotAsk(t *testing.T) {
 	s.refused(sceneQuery, dhcpv6.StatusNotAllowed)
 	s.until(true, "note relay-unknown", "::1 asks", "relay of 10 leases")
 	s.says("not in the policy", "relays")
-	s.says("::1: step 4 fails [relay-unknown]", "relays", "::1")
+	s.fails("leasehold relays add relay---1 ::1", "::1")
 
 	s.says("version", "relays", "add", "bng-7", "2001:db8::7", "--relay-id", sceneRelayID)
 	s.until(true, "note relay-never-asked", "bng-7")
@@ -163,6 +169,7 @@ func TestRelayThatMayNotAsk(t *testing.T) {
 	s.says("version", "relays", "add", "bng-7", "::1")
 	s.until(false, "relay-unknown")
 	s.until(false, "relay-never-asked")
+	s.says("has got nothing yet. Make it ask again", "relays", "bng-7")
 	s.says("version", "relays", "add", "bng-8", "2001:db8::8")
 	s.says("open port 547", "relays", "bng-8")
 
@@ -202,7 +209,7 @@ func TestRelayThatGetsTooLittle(t *testing.T) {
 	wrong.RelayID = []byte{0, 3, 0, 1, 2, 0, 0x5e, 0, 0x53, 8}
 	s.answered(0, wrong)
 	s.until(true, "warning relay-empty bng-7", sceneRelayID+" (420 leases)")
-	s.says("bng-7: step 5 fails [relay-empty]", "relays", "bng-7")
+	s.fails("bng-7: step 5 fails [relay-empty]", "bng-7")
 	plain := sceneQuery
 	plain.RelayData = false
 	s.answered(0, plain)
@@ -214,7 +221,7 @@ func TestRelayThatGetsTooLittle(t *testing.T) {
 	s.push(420, 520, sceneLease(""))
 	s.says("100 of 520 leases have no relay data", "relays")
 	s.until(true, "warning leases-no-relay-data", "100 of 520")
-	s.says("bng-7: step 2 fails [leases-no-relay-data]", "relays", "bng-7")
+	s.fails("bng-7: step 2 fails [leases-no-relay-data]", "bng-7")
 	s.push(420, 520, sceneLease(sceneRelay))
 	s.says("\n0 of 520 leases", "relays")
 	s.healthy()
@@ -311,9 +318,14 @@ func TestRelaysAreJoinedOverNodesThatRestart(t *testing.T) {
 	wrong.RelayID = []byte{0, 3, 0, 1, 9}
 	s.answered(2, wrong)
 	s.until(true, "warning relay-empty bng-7", "at node3")
+	errtest.Must(t, errors.Join(s.c.Nodes[0].Stop(time.Minute), s.c.Nodes[0].Start(), s.c.Nodes[0].AwaitReady(clitest.Deadline(t, time.Minute))))
+	s.until(true, "warning relay-empty bng-7", "at node3") // node1 would have answered the same
 	s.answered(1, sceneQuery)
 	s.subscribe(sceneQuery, func(*requestor.Event) error { return nil })
-	s.says(", delay", "relays")
+	clitest.Until(t, clitest.Deadline(t, time.Minute), "node3 learns of the answer", func() bool {
+		_, out, _ := clitest.Run(t, "relays", "--cluster", s.c.Nodes[2].GRPC)
+		return strings.Contains(out, ", delay")
+	})
 	s.healthy()
 	for _, n := range s.c.Nodes[:2] { // node3 keeps the failure, and node2 forgets what made it good
 		errtest.Must(t, n.Stop(time.Minute))
@@ -324,7 +336,7 @@ func TestRelaysAreJoinedOverNodesThatRestart(t *testing.T) {
 	}
 	errtest.Must(t, s.c.Nodes[0].Kill())
 	errtest.Must(t, s.c.Nodes[1].Kill())
-	if said := s.says("node2 does not answer", "relays", "bng-7"); !strings.Contains(said, "00:03:00:01:09") {
+	if said := s.fails("node2 does not answer", "bng-7"); !strings.Contains(said, "00:03:00:01:09") {
 		t.Errorf("without a quorum, what node3 was asked is missing:\n%s", said)
 	}
 }

@@ -2357,13 +2357,15 @@ type Agent struct {
 	// When the agent's certificate expires. Absent if the agent has no certificate.
 	Certificate *CertificateEnd `protobuf:"bytes,13,opt,name=certificate,proto3" json:"certificate,omitempty"`
 	// Time since the agent's first resync, if its source has sent nothing new since. Absent once it has.
-	UnchangedMs   *uint64           `protobuf:"varint,14,opt,name=unchanged_ms,json=unchangedMs,proto3,oneof" json:"unchanged_ms,omitempty"`
-	MaintenanceMs int64             `protobuf:"zigzag64,15,opt,name=maintenance_ms,json=maintenanceMs,proto3" json:"maintenance_ms,omitempty"`                                          // the cluster time since which its server is in maintenance; 0 if it is not
-	Host          string            `protobuf:"bytes,16,opt,name=host,proto3" json:"host,omitempty"`                                                                                    // the name of its host, if instance is the name of its server
-	Declined      map[string]uint64 `protobuf:"bytes,17,rep,name=declined,proto3" json:"declined,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // how many addresses in a link's pools are declined, by its first prefix; the 256 links with most
-	ReadsChanges  bool              `protobuf:"varint,18,opt,name=reads_changes,json=readsChanges,proto3" json:"reads_changes,omitempty"`                                               // whether it is set up to read Kea's lease file or the log of its database
-	PairState     string            `protobuf:"bytes,19,opt,name=pair_state,json=pairState,proto3" json:"pair_state,omitempty"`                                                         // its server's state in a pair, in Kea's words, such as "partner-down"; empty: no pair, or not known
-	Relationships []*Relationship   `protobuf:"bytes,20,rep,name=relationships,proto3" json:"relationships,omitempty"`                                                                  // none while its server does not answer, or if the agent or the leader is older
+	UnchangedMs   *uint64            `protobuf:"varint,14,opt,name=unchanged_ms,json=unchangedMs,proto3,oneof" json:"unchanged_ms,omitempty"`
+	MaintenanceMs int64              `protobuf:"zigzag64,15,opt,name=maintenance_ms,json=maintenanceMs,proto3" json:"maintenance_ms,omitempty"`                                          // the cluster time since which its server is in maintenance; 0 if it is not
+	Host          string             `protobuf:"bytes,16,opt,name=host,proto3" json:"host,omitempty"`                                                                                    // the name of its host, if instance is the name of its server
+	Declined      map[string]uint64  `protobuf:"bytes,17,rep,name=declined,proto3" json:"declined,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // how many addresses in a link's pools are declined, by its first prefix; the 256 links with most
+	ReadsChanges  bool               `protobuf:"varint,18,opt,name=reads_changes,json=readsChanges,proto3" json:"reads_changes,omitempty"`                                               // whether it is set up to read Kea's lease file or the log of its database
+	PairState     string             `protobuf:"bytes,19,opt,name=pair_state,json=pairState,proto3" json:"pair_state,omitempty"`                                                         // its server's state in a pair, in Kea's words, such as "partner-down"; empty: no pair, or not known
+	Relationships []*Relationship    `protobuf:"bytes,20,rep,name=relationships,proto3" json:"relationships,omitempty"`                                                                  // none while its server does not answer, or if the agent or the leader is older
+	Version       string             `protobuf:"bytes,21,opt,name=version,proto3" json:"version,omitempty"`                                                                              // of Leasehold; empty for another program; "<=0.8.0" for an agent that is too old to say
+	Unshared      []*UnsharedSubnets `protobuf:"bytes,22,rep,name=unshared,proto3" json:"unshared,omitempty"`                                                                            // for each partner that lacks some
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2538,6 +2540,81 @@ func (x *Agent) GetRelationships() []*Relationship {
 	return nil
 }
 
+func (x *Agent) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *Agent) GetUnshared() []*UnsharedSubnets {
+	if x != nil {
+		return x.Unshared
+	}
+	return nil
+}
+
+// UnsharedSubnets names the subnets, subnet ids and pools that a server has, and that its partner has lacked for some time.
+type UnsharedSubnets struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Partner       string                 `protobuf:"bytes,1,opt,name=partner,proto3" json:"partner,omitempty"` // its agent
+	Names         []string               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`     // the first five
+	Count         uint32                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnsharedSubnets) Reset() {
+	*x = UnsharedSubnets{}
+	mi := &file_admin_v1_admin_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnsharedSubnets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnsharedSubnets) ProtoMessage() {}
+
+func (x *UnsharedSubnets) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_admin_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnsharedSubnets.ProtoReflect.Descriptor instead.
+func (*UnsharedSubnets) Descriptor() ([]byte, []int) {
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *UnsharedSubnets) GetPartner() string {
+	if x != nil {
+		return x.Partner
+	}
+	return ""
+}
+
+func (x *UnsharedSubnets) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *UnsharedSubnets) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
 // Relationship is what one server knows of its pair: one relationship of Kea's HA hook, or one failover peer of ISC dhcpd. States are in
 // the server's own words.
 type Relationship struct {
@@ -2550,17 +2627,19 @@ type Relationship struct {
 	PartnerState  string                 `protobuf:"bytes,6,opt,name=partner_state,json=partnerState,proto3" json:"partner_state,omitempty"` // empty: the server does not hear its partner
 	PartnerScopes []string               `protobuf:"bytes,7,rep,name=partner_scopes,json=partnerScopes,proto3" json:"partner_scopes,omitempty"`
 	Interrupted   bool                   `protobuf:"varint,8,opt,name=interrupted,proto3" json:"interrupted,omitempty"`                             // Kea has not heard its partner for max-response-delay
-	DisabledBy    string                 `protobuf:"bytes,9,opt,name=disabled_by,json=disabledBy,proto3" json:"disabled_by,omitempty"`              // why Kea gives no lease: "user", "database", "ha", or "updates" that fail; empty: it does, or does not say
+	DisabledBy    string                 `protobuf:"bytes,9,opt,name=disabled_by,json=disabledBy,proto3" json:"disabled_by,omitempty"`              // why Kea gives no lease: "user", "database", "ha", or "updates" that fail; for dhcpd, "partner"; empty: it does, or does not say
 	SendsNoLeases bool                   `protobuf:"varint,10,opt,name=sends_no_leases,json=sendsNoLeases,proto3" json:"sends_no_leases,omitempty"` // Kea sends no lease updates, and has no database that its partner could share
 	UnusualMs     uint64                 `protobuf:"varint,11,opt,name=unusual_ms,json=unusualMs,proto3" json:"unusual_ms,omitempty"`               // for how long the server has been seen outside its normal state, without progress
 	PatienceMs    uint64                 `protobuf:"varint,12,opt,name=patience_ms,json=patienceMs,proto3" json:"patience_ms,omitempty"`            // how long an ordinary restart may take, by the server's timers
+	NormalMs      uint64                 `protobuf:"varint,13,opt,name=normal_ms,json=normalMs,proto3" json:"normal_ms,omitempty"`                  // for how long it has been seen in its normal state
+	SyncsNoLeases bool                   `protobuf:"varint,14,opt,name=syncs_no_leases,json=syncsNoLeases,proto3" json:"syncs_no_leases,omitempty"` // Kea fetches no leases when it returns, and has no database that its partner could share
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Relationship) Reset() {
 	*x = Relationship{}
-	mi := &file_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_admin_v1_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2572,7 +2651,7 @@ func (x *Relationship) String() string {
 func (*Relationship) ProtoMessage() {}
 
 func (x *Relationship) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[31]
+	mi := &file_admin_v1_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2585,7 +2664,7 @@ func (x *Relationship) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relationship.ProtoReflect.Descriptor instead.
 func (*Relationship) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{31}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Relationship) GetName() string {
@@ -2672,6 +2751,20 @@ func (x *Relationship) GetPatienceMs() uint64 {
 	return 0
 }
 
+func (x *Relationship) GetNormalMs() uint64 {
+	if x != nil {
+		return x.NormalMs
+	}
+	return 0
+}
+
+func (x *Relationship) GetSyncsNoLeases() bool {
+	if x != nil {
+		return x.SyncsNoLeases
+	}
+	return false
+}
+
 // Problem is one problem of an agent, with a code for programs and a text for operators.
 type Problem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2687,7 +2780,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_admin_v1_admin_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2699,7 +2792,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[32]
+	mi := &file_admin_v1_admin_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2712,7 +2805,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{32}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Problem) GetCode() string {
@@ -2748,7 +2841,7 @@ type CertificateEnd struct {
 
 func (x *CertificateEnd) Reset() {
 	*x = CertificateEnd{}
-	mi := &file_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_admin_v1_admin_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2760,7 +2853,7 @@ func (x *CertificateEnd) String() string {
 func (*CertificateEnd) ProtoMessage() {}
 
 func (x *CertificateEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[33]
+	mi := &file_admin_v1_admin_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2773,7 +2866,7 @@ func (x *CertificateEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateEnd.ProtoReflect.Descriptor instead.
 func (*CertificateEnd) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{33}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CertificateEnd) GetKey() string {
@@ -2815,7 +2908,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_admin_v1_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2827,7 +2920,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[34]
+	mi := &file_admin_v1_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2840,7 +2933,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{34}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ForgetRequest) GetSource() string {
@@ -2896,7 +2989,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_admin_v1_admin_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2908,7 +3001,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[35]
+	mi := &file_admin_v1_admin_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2921,7 +3014,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{35}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ForgetResponse) GetEnded() uint64 {
@@ -2946,7 +3039,7 @@ type LinksRequest struct {
 
 func (x *LinksRequest) Reset() {
 	*x = LinksRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_admin_v1_admin_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2958,7 +3051,7 @@ func (x *LinksRequest) String() string {
 func (*LinksRequest) ProtoMessage() {}
 
 func (x *LinksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[36]
+	mi := &file_admin_v1_admin_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2971,7 +3064,7 @@ func (x *LinksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinksRequest.ProtoReflect.Descriptor instead.
 func (*LinksRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{36}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{37}
 }
 
 type LinksResponse struct {
@@ -2983,7 +3076,7 @@ type LinksResponse struct {
 
 func (x *LinksResponse) Reset() {
 	*x = LinksResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[37]
+	mi := &file_admin_v1_admin_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2995,7 +3088,7 @@ func (x *LinksResponse) String() string {
 func (*LinksResponse) ProtoMessage() {}
 
 func (x *LinksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[37]
+	mi := &file_admin_v1_admin_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3008,7 +3101,7 @@ func (x *LinksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinksResponse.ProtoReflect.Descriptor instead.
 func (*LinksResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{37}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *LinksResponse) GetLinks() []*Link {
@@ -3032,7 +3125,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_admin_v1_admin_proto_msgTypes[38]
+	mi := &file_admin_v1_admin_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3044,7 +3137,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[38]
+	mi := &file_admin_v1_admin_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3057,7 +3150,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{38}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Link) GetRepresentative() string {
@@ -3111,7 +3204,7 @@ type SaveSnapshotRequest struct {
 
 func (x *SaveSnapshotRequest) Reset() {
 	*x = SaveSnapshotRequest{}
-	mi := &file_admin_v1_admin_proto_msgTypes[39]
+	mi := &file_admin_v1_admin_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3123,7 +3216,7 @@ func (x *SaveSnapshotRequest) String() string {
 func (*SaveSnapshotRequest) ProtoMessage() {}
 
 func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[39]
+	mi := &file_admin_v1_admin_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3136,7 +3229,7 @@ func (x *SaveSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{39}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SaveSnapshotRequest) GetConsistent() bool {
@@ -3155,7 +3248,7 @@ type SaveSnapshotResponse struct {
 
 func (x *SaveSnapshotResponse) Reset() {
 	*x = SaveSnapshotResponse{}
-	mi := &file_admin_v1_admin_proto_msgTypes[40]
+	mi := &file_admin_v1_admin_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3167,7 +3260,7 @@ func (x *SaveSnapshotResponse) String() string {
 func (*SaveSnapshotResponse) ProtoMessage() {}
 
 func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_admin_proto_msgTypes[40]
+	mi := &file_admin_v1_admin_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3180,7 +3273,7 @@ func (x *SaveSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SaveSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_admin_v1_admin_proto_rawDescGZIP(), []int{40}
+	return file_admin_v1_admin_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SaveSnapshotResponse) GetData() []byte {
@@ -3395,7 +3488,7 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\adeleted\x18\x15 \x01(\tR\adeleted\"9\n" +
 	"\vPoolOverlap\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
-	"\x04pool\x18\x02 \x01(\tR\x04pool\"\xc1\a\n" +
+	"\x04pool\x18\x02 \x01(\tR\x04pool\"\x9c\b\n" +
 	"\x05Agent\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x1c\n" +
 	"\tconnected\x18\x02 \x01(\bR\tconnected\x12\"\n" +
@@ -3418,14 +3511,20 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\rreads_changes\x18\x12 \x01(\bR\freadsChanges\x12\x1d\n" +
 	"\n" +
 	"pair_state\x18\x13 \x01(\tR\tpairState\x12F\n" +
-	"\rrelationships\x18\x14 \x03(\v2 .leasehold.admin.v1.RelationshipR\rrelationships\x1a;\n" +
+	"\rrelationships\x18\x14 \x03(\v2 .leasehold.admin.v1.RelationshipR\rrelationships\x12\x18\n" +
+	"\aversion\x18\x15 \x01(\tR\aversion\x12?\n" +
+	"\bunshared\x18\x16 \x03(\v2#.leasehold.admin.v1.UnsharedSubnetsR\bunshared\x1a;\n" +
 	"\rDeclinedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01B\x10\n" +
 	"\x0e_change_age_msB\x10\n" +
 	"\x0e_resync_age_msB\x11\n" +
 	"\x0f_server_skew_msB\x0f\n" +
-	"\r_unchanged_ms\"\xf5\x02\n" +
+	"\r_unchanged_ms\"W\n" +
+	"\x0fUnsharedSubnets\x12\x18\n" +
+	"\apartner\x18\x01 \x01(\tR\apartner\x12\x14\n" +
+	"\x05names\x18\x02 \x03(\tR\x05names\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\rR\x05count\"\xba\x03\n" +
 	"\fRelationship\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x14\n" +
@@ -3442,7 +3541,9 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"unusual_ms\x18\v \x01(\x04R\tunusualMs\x12\x1f\n" +
 	"\vpatience_ms\x18\f \x01(\x04R\n" +
-	"patienceMs\"E\n" +
+	"patienceMs\x12\x1b\n" +
+	"\tnormal_ms\x18\r \x01(\x04R\bnormalMs\x12&\n" +
+	"\x0fsyncs_no_leases\x18\x0e \x01(\bR\rsyncsNoLeases\"E\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x12\n" +
@@ -3512,7 +3613,7 @@ func file_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_admin_v1_admin_proto_goTypes = []any{
 	(Absence)(0),                       // 0: leasehold.admin.v1.Absence
 	(*SetGraceRequest)(nil),            // 1: leasehold.admin.v1.SetGraceRequest
@@ -3546,17 +3647,18 @@ var file_admin_v1_admin_proto_goTypes = []any{
 	(*Source)(nil),                     // 29: leasehold.admin.v1.Source
 	(*PoolOverlap)(nil),                // 30: leasehold.admin.v1.PoolOverlap
 	(*Agent)(nil),                      // 31: leasehold.admin.v1.Agent
-	(*Relationship)(nil),               // 32: leasehold.admin.v1.Relationship
-	(*Problem)(nil),                    // 33: leasehold.admin.v1.Problem
-	(*CertificateEnd)(nil),             // 34: leasehold.admin.v1.CertificateEnd
-	(*ForgetRequest)(nil),              // 35: leasehold.admin.v1.ForgetRequest
-	(*ForgetResponse)(nil),             // 36: leasehold.admin.v1.ForgetResponse
-	(*LinksRequest)(nil),               // 37: leasehold.admin.v1.LinksRequest
-	(*LinksResponse)(nil),              // 38: leasehold.admin.v1.LinksResponse
-	(*Link)(nil),                       // 39: leasehold.admin.v1.Link
-	(*SaveSnapshotRequest)(nil),        // 40: leasehold.admin.v1.SaveSnapshotRequest
-	(*SaveSnapshotResponse)(nil),       // 41: leasehold.admin.v1.SaveSnapshotResponse
-	nil,                                // 42: leasehold.admin.v1.Agent.DeclinedEntry
+	(*UnsharedSubnets)(nil),            // 32: leasehold.admin.v1.UnsharedSubnets
+	(*Relationship)(nil),               // 33: leasehold.admin.v1.Relationship
+	(*Problem)(nil),                    // 34: leasehold.admin.v1.Problem
+	(*CertificateEnd)(nil),             // 35: leasehold.admin.v1.CertificateEnd
+	(*ForgetRequest)(nil),              // 36: leasehold.admin.v1.ForgetRequest
+	(*ForgetResponse)(nil),             // 37: leasehold.admin.v1.ForgetResponse
+	(*LinksRequest)(nil),               // 38: leasehold.admin.v1.LinksRequest
+	(*LinksResponse)(nil),              // 39: leasehold.admin.v1.LinksResponse
+	(*Link)(nil),                       // 40: leasehold.admin.v1.Link
+	(*SaveSnapshotRequest)(nil),        // 41: leasehold.admin.v1.SaveSnapshotRequest
+	(*SaveSnapshotResponse)(nil),       // 42: leasehold.admin.v1.SaveSnapshotResponse
+	nil,                                // 43: leasehold.admin.v1.Agent.DeclinedEntry
 }
 var file_admin_v1_admin_proto_depIdxs = []int32{
 	7,  // 0: leasehold.admin.v1.StatusResponse.nodes:type_name -> leasehold.admin.v1.NodeStatus
@@ -3573,43 +3675,44 @@ var file_admin_v1_admin_proto_depIdxs = []int32{
 	29, // 11: leasehold.admin.v1.SourcesResponse.sources:type_name -> leasehold.admin.v1.Source
 	31, // 12: leasehold.admin.v1.Source.agents:type_name -> leasehold.admin.v1.Agent
 	30, // 13: leasehold.admin.v1.Source.overlaps:type_name -> leasehold.admin.v1.PoolOverlap
-	33, // 14: leasehold.admin.v1.Agent.problems:type_name -> leasehold.admin.v1.Problem
-	34, // 15: leasehold.admin.v1.Agent.certificate:type_name -> leasehold.admin.v1.CertificateEnd
-	42, // 16: leasehold.admin.v1.Agent.declined:type_name -> leasehold.admin.v1.Agent.DeclinedEntry
-	32, // 17: leasehold.admin.v1.Agent.relationships:type_name -> leasehold.admin.v1.Relationship
-	0,  // 18: leasehold.admin.v1.ForgetRequest.absence:type_name -> leasehold.admin.v1.Absence
-	39, // 19: leasehold.admin.v1.LinksResponse.links:type_name -> leasehold.admin.v1.Link
-	3,  // 20: leasehold.admin.v1.Admin.Status:input_type -> leasehold.admin.v1.StatusRequest
-	8,  // 21: leasehold.admin.v1.Admin.Members:input_type -> leasehold.admin.v1.MembersRequest
-	11, // 22: leasehold.admin.v1.Admin.Join:input_type -> leasehold.admin.v1.JoinRequest
-	13, // 23: leasehold.admin.v1.Admin.Leave:input_type -> leasehold.admin.v1.LeaveRequest
-	15, // 24: leasehold.admin.v1.Admin.Remove:input_type -> leasehold.admin.v1.RemoveRequest
-	17, // 25: leasehold.admin.v1.Admin.TransferLeadership:input_type -> leasehold.admin.v1.TransferLeadershipRequest
-	19, // 26: leasehold.admin.v1.Admin.ListBindings:input_type -> leasehold.admin.v1.ListBindingsRequest
-	23, // 27: leasehold.admin.v1.Admin.ListConflicts:input_type -> leasehold.admin.v1.ListConflictsRequest
-	27, // 28: leasehold.admin.v1.Admin.Sources:input_type -> leasehold.admin.v1.SourcesRequest
-	37, // 29: leasehold.admin.v1.Admin.Links:input_type -> leasehold.admin.v1.LinksRequest
-	40, // 30: leasehold.admin.v1.Admin.SaveSnapshot:input_type -> leasehold.admin.v1.SaveSnapshotRequest
-	35, // 31: leasehold.admin.v1.Sources.Forget:input_type -> leasehold.admin.v1.ForgetRequest
-	1,  // 32: leasehold.admin.v1.Grace.SetGrace:input_type -> leasehold.admin.v1.SetGraceRequest
-	4,  // 33: leasehold.admin.v1.Admin.Status:output_type -> leasehold.admin.v1.StatusResponse
-	9,  // 34: leasehold.admin.v1.Admin.Members:output_type -> leasehold.admin.v1.MembersResponse
-	12, // 35: leasehold.admin.v1.Admin.Join:output_type -> leasehold.admin.v1.JoinResponse
-	14, // 36: leasehold.admin.v1.Admin.Leave:output_type -> leasehold.admin.v1.LeaveResponse
-	16, // 37: leasehold.admin.v1.Admin.Remove:output_type -> leasehold.admin.v1.RemoveResponse
-	18, // 38: leasehold.admin.v1.Admin.TransferLeadership:output_type -> leasehold.admin.v1.TransferLeadershipResponse
-	20, // 39: leasehold.admin.v1.Admin.ListBindings:output_type -> leasehold.admin.v1.ListBindingsResponse
-	24, // 40: leasehold.admin.v1.Admin.ListConflicts:output_type -> leasehold.admin.v1.ListConflictsResponse
-	28, // 41: leasehold.admin.v1.Admin.Sources:output_type -> leasehold.admin.v1.SourcesResponse
-	38, // 42: leasehold.admin.v1.Admin.Links:output_type -> leasehold.admin.v1.LinksResponse
-	41, // 43: leasehold.admin.v1.Admin.SaveSnapshot:output_type -> leasehold.admin.v1.SaveSnapshotResponse
-	36, // 44: leasehold.admin.v1.Sources.Forget:output_type -> leasehold.admin.v1.ForgetResponse
-	2,  // 45: leasehold.admin.v1.Grace.SetGrace:output_type -> leasehold.admin.v1.SetGraceResponse
-	33, // [33:46] is the sub-list for method output_type
-	20, // [20:33] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	34, // 14: leasehold.admin.v1.Agent.problems:type_name -> leasehold.admin.v1.Problem
+	35, // 15: leasehold.admin.v1.Agent.certificate:type_name -> leasehold.admin.v1.CertificateEnd
+	43, // 16: leasehold.admin.v1.Agent.declined:type_name -> leasehold.admin.v1.Agent.DeclinedEntry
+	33, // 17: leasehold.admin.v1.Agent.relationships:type_name -> leasehold.admin.v1.Relationship
+	32, // 18: leasehold.admin.v1.Agent.unshared:type_name -> leasehold.admin.v1.UnsharedSubnets
+	0,  // 19: leasehold.admin.v1.ForgetRequest.absence:type_name -> leasehold.admin.v1.Absence
+	40, // 20: leasehold.admin.v1.LinksResponse.links:type_name -> leasehold.admin.v1.Link
+	3,  // 21: leasehold.admin.v1.Admin.Status:input_type -> leasehold.admin.v1.StatusRequest
+	8,  // 22: leasehold.admin.v1.Admin.Members:input_type -> leasehold.admin.v1.MembersRequest
+	11, // 23: leasehold.admin.v1.Admin.Join:input_type -> leasehold.admin.v1.JoinRequest
+	13, // 24: leasehold.admin.v1.Admin.Leave:input_type -> leasehold.admin.v1.LeaveRequest
+	15, // 25: leasehold.admin.v1.Admin.Remove:input_type -> leasehold.admin.v1.RemoveRequest
+	17, // 26: leasehold.admin.v1.Admin.TransferLeadership:input_type -> leasehold.admin.v1.TransferLeadershipRequest
+	19, // 27: leasehold.admin.v1.Admin.ListBindings:input_type -> leasehold.admin.v1.ListBindingsRequest
+	23, // 28: leasehold.admin.v1.Admin.ListConflicts:input_type -> leasehold.admin.v1.ListConflictsRequest
+	27, // 29: leasehold.admin.v1.Admin.Sources:input_type -> leasehold.admin.v1.SourcesRequest
+	38, // 30: leasehold.admin.v1.Admin.Links:input_type -> leasehold.admin.v1.LinksRequest
+	41, // 31: leasehold.admin.v1.Admin.SaveSnapshot:input_type -> leasehold.admin.v1.SaveSnapshotRequest
+	36, // 32: leasehold.admin.v1.Sources.Forget:input_type -> leasehold.admin.v1.ForgetRequest
+	1,  // 33: leasehold.admin.v1.Grace.SetGrace:input_type -> leasehold.admin.v1.SetGraceRequest
+	4,  // 34: leasehold.admin.v1.Admin.Status:output_type -> leasehold.admin.v1.StatusResponse
+	9,  // 35: leasehold.admin.v1.Admin.Members:output_type -> leasehold.admin.v1.MembersResponse
+	12, // 36: leasehold.admin.v1.Admin.Join:output_type -> leasehold.admin.v1.JoinResponse
+	14, // 37: leasehold.admin.v1.Admin.Leave:output_type -> leasehold.admin.v1.LeaveResponse
+	16, // 38: leasehold.admin.v1.Admin.Remove:output_type -> leasehold.admin.v1.RemoveResponse
+	18, // 39: leasehold.admin.v1.Admin.TransferLeadership:output_type -> leasehold.admin.v1.TransferLeadershipResponse
+	20, // 40: leasehold.admin.v1.Admin.ListBindings:output_type -> leasehold.admin.v1.ListBindingsResponse
+	24, // 41: leasehold.admin.v1.Admin.ListConflicts:output_type -> leasehold.admin.v1.ListConflictsResponse
+	28, // 42: leasehold.admin.v1.Admin.Sources:output_type -> leasehold.admin.v1.SourcesResponse
+	39, // 43: leasehold.admin.v1.Admin.Links:output_type -> leasehold.admin.v1.LinksResponse
+	42, // 44: leasehold.admin.v1.Admin.SaveSnapshot:output_type -> leasehold.admin.v1.SaveSnapshotResponse
+	37, // 45: leasehold.admin.v1.Sources.Forget:output_type -> leasehold.admin.v1.ForgetResponse
+	2,  // 46: leasehold.admin.v1.Grace.SetGrace:output_type -> leasehold.admin.v1.SetGraceResponse
+	34, // [34:47] is the sub-list for method output_type
+	21, // [21:34] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_admin_proto_init() }
@@ -3625,7 +3728,7 @@ func file_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_admin_proto_rawDesc), len(file_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   42,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

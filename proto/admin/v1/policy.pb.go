@@ -308,6 +308,7 @@ type ChangePolicyResponse struct {
 	// Relays that may query all leases after the change, because it removes the requestors entry that restricted them.
 	Unrestricted  []string `protobuf:"bytes,6,rep,name=unrestricted,proto3" json:"unrestricted,omitempty"`
 	NobodyLeft    bool     `protobuf:"varint,7,opt,name=nobody_left,json=nobodyLeft,proto3" json:"nobody_left,omitempty"` // no requestor may ask after the change
+	Losing        []string `protobuf:"bytes,8,rep,name=losing,proto3" json:"losing,omitempty"`                            // one line for each relay of the policy that would no longer get some of its leases
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -389,6 +390,13 @@ func (x *ChangePolicyResponse) GetNobodyLeft() bool {
 		return x.NobodyLeft
 	}
 	return false
+}
+
+func (x *ChangePolicyResponse) GetLosing() []string {
+	if x != nil {
+		return x.Losing
+	}
+	return nil
 }
 
 type PolicyFilesRequest struct {
@@ -754,7 +762,7 @@ const file_admin_v1_policy_proto_rawDesc = "" +
 	"anyVersion\x12\x14\n" +
 	"\x05force\x18\x03 \x01(\bR\x05force\x12\x1c\n" +
 	"\tforwarded\x18\x04 \x01(\bR\tforwarded\x12\x1a\n" +
-	"\brollback\x18\x05 \x01(\bR\brollback\"\xda\x01\n" +
+	"\brollback\x18\x05 \x01(\bR\brollback\"\xf2\x01\n" +
 	"\x14ChangePolicyResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x18\n" +
 	"\achanges\x18\x02 \x03(\tR\achanges\x12\x18\n" +
@@ -763,7 +771,8 @@ const file_admin_v1_policy_proto_rawDesc = "" +
 	"\x05notes\x18\x05 \x03(\tR\x05notes\x12\"\n" +
 	"\funrestricted\x18\x06 \x03(\tR\funrestricted\x12\x1f\n" +
 	"\vnobody_left\x18\a \x01(\bR\n" +
-	"nobodyLeft\"&\n" +
+	"nobodyLeft\x12\x16\n" +
+	"\x06losing\x18\b \x03(\tR\x06losing\"&\n" +
 	"\x12PolicyFilesRequest\x12\x10\n" +
 	"\x03own\x18\x01 \x01(\bR\x03own\"K\n" +
 	"\x13PolicyFilesResponse\x124\n" +

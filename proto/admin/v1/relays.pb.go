@@ -75,7 +75,7 @@ func (x RelayQuery_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RelayQuery_Kind.Descriptor instead.
 func (RelayQuery_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{16, 0}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{18, 0}
 }
 
 type RelayQuery_End int32
@@ -139,7 +139,7 @@ func (x RelayQuery_End) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RelayQuery_End.Descriptor instead.
 func (RelayQuery_End) EnumDescriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{16, 1}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{18, 1}
 }
 
 type RelayProblem_Kind int32
@@ -156,7 +156,7 @@ const (
 	RelayProblem_RELAY_DATA_UNASKED RelayProblem_Kind = 8
 	RelayProblem_STRANGER           RelayProblem_Kind = 9
 	RelayProblem_UNANSWERED         RelayProblem_Kind = 10
-	RelayProblem_HIDDEN             RelayProblem_Kind = 11 // its stanza hides leases of its own
+	RelayProblem_HIDDEN             RelayProblem_Kind = 11 // a rehearsal lacks leases of its own; query has only from and ipv4
 	RelayProblem_UNASKED            RelayProblem_Kind = 12 // its queries do not select all of its leases
 	RelayProblem_UNSENT             RelayProblem_Kind = 13 // its answer lacked leases that its clients had by then
 	RelayProblem_SHARED             RelayProblem_Kind = 14 // another relay asks by the same relay-id
@@ -233,7 +233,7 @@ func (x RelayProblem_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RelayProblem_Kind.Descriptor instead.
 func (RelayProblem_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{17, 0}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{19, 0}
 }
 
 type ListRelaysRequest struct {
@@ -738,19 +738,20 @@ type RelayReport struct {
 	Counts        *LeaseCounts           `protobuf:"bytes,4,opt,name=counts,proto3" json:"counts,omitempty"`                                     // absent until the node has finished counting the leases for the first time
 	NobodyAllowed bool                   `protobuf:"varint,5,opt,name=nobody_allowed,json=nobodyAllowed,proto3" json:"nobody_allowed,omitempty"` // whether the policy allows no queries at all: its lists of relays and of requestors are both empty
 	// Number of known relays: the relays in the policy, plus other allowed requestors that have sent a query.
-	Relays           uint32         `protobuf:"varint,6,opt,name=relays,proto3" json:"relays,omitempty"`
-	Strangers        uint32         `protobuf:"varint,7,opt,name=strangers,proto3" json:"strangers,omitempty"`
-	Subscriptions    uint32         `protobuf:"varint,8,opt,name=subscriptions,proto3" json:"subscriptions,omitempty"`
-	NeverAsked       uint32         `protobuf:"varint,9,opt,name=never_asked,json=neverAsked,proto3" json:"never_asked,omitempty"`                        // number of relays that are in the policy, but have no query in any node's log
-	NeverAskedNames  []string       `protobuf:"bytes,10,rep,name=never_asked_names,json=neverAskedNames,proto3" json:"never_asked_names,omitempty"`       // names of the first few relays counted in never_asked
-	Troubled         []*Relay       `protobuf:"bytes,11,rep,name=troubled,proto3" json:"troubled,omitempty"`                                              // relays that have problems, at most 20 for each kind of problem; their field queries is empty
-	AskedByRelayData bool           `protobuf:"varint,12,opt,name=asked_by_relay_data,json=askedByRelayData,proto3" json:"asked_by_relay_data,omitempty"` // whether any relay queries IPv6 leases by relay-id or by remote-id
-	Answers          []*Relay       `protobuf:"bytes,13,rep,name=answers,proto3" json:"answers,omitempty"`                                                // the 20 newest whole answers and subscriptions; each has only name, and one entry in queries
-	UnaskedLeases    uint64         `protobuf:"varint,14,opt,name=unasked_leases,json=unaskedLeases,proto3" json:"unasked_leases,omitempty"`              // relayed leases that belong to no relay of which a query is remembered, in the families that some relay asks for
-	Quiet            uint32         `protobuf:"varint,15,opt,name=quiet,proto3" json:"quiet,omitempty"`                                                   // relays that have asked, but not in the last minute, and that have no subscription
-	Renewals         *RenewalReport `protobuf:"bytes,16,opt,name=renewals,proto3" json:"renewals,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	Relays                uint32                  `protobuf:"varint,6,opt,name=relays,proto3" json:"relays,omitempty"`
+	Strangers             uint32                  `protobuf:"varint,7,opt,name=strangers,proto3" json:"strangers,omitempty"`
+	Subscriptions         uint32                  `protobuf:"varint,8,opt,name=subscriptions,proto3" json:"subscriptions,omitempty"`
+	NeverAsked            uint32                  `protobuf:"varint,9,opt,name=never_asked,json=neverAsked,proto3" json:"never_asked,omitempty"`                        // number of relays that are in the policy, but have no query in any node's log
+	NeverAskedNames       []string                `protobuf:"bytes,10,rep,name=never_asked_names,json=neverAskedNames,proto3" json:"never_asked_names,omitempty"`       // names of the first few relays counted in never_asked
+	Troubled              []*Relay                `protobuf:"bytes,11,rep,name=troubled,proto3" json:"troubled,omitempty"`                                              // relays that have problems, at most 20 for each kind of problem; their field queries is empty
+	AskedByRelayData      bool                    `protobuf:"varint,12,opt,name=asked_by_relay_data,json=askedByRelayData,proto3" json:"asked_by_relay_data,omitempty"` // whether any relay queries IPv6 leases by relay-id or by remote-id
+	Answers               []*Relay                `protobuf:"bytes,13,rep,name=answers,proto3" json:"answers,omitempty"`                                                // the 20 newest whole answers and subscriptions; each has only name, and one entry in queries
+	UnaskedLeases         uint64                  `protobuf:"varint,14,opt,name=unasked_leases,json=unaskedLeases,proto3" json:"unasked_leases,omitempty"`              // relayed leases that belong to no relay of which a query is remembered, in the families that some relay asks for
+	Quiet                 uint32                  `protobuf:"varint,15,opt,name=quiet,proto3" json:"quiet,omitempty"`                                                   // relays that have asked, but not in the last minute, and that have no subscription
+	Renewals              *RenewalReport          `protobuf:"bytes,16,opt,name=renewals,proto3" json:"renewals,omitempty"`
+	LinksWithoutRelayData []*LinkWithoutRelayData `protobuf:"bytes,17,rep,name=links_without_relay_data,json=linksWithoutRelayData,proto3" json:"links_without_relay_data,omitempty"` // the 20 with most such leases
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *RelayReport) Reset() {
@@ -895,6 +896,90 @@ func (x *RelayReport) GetRenewals() *RenewalReport {
 	return nil
 }
 
+func (x *RelayReport) GetLinksWithoutRelayData() []*LinkWithoutRelayData {
+	if x != nil {
+		return x.LinksWithoutRelayData
+	}
+	return nil
+}
+
+// LinkWithoutRelayData is a link whose newest leases have no relay data, although a relay needs it.
+type LinkWithoutRelayData struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Prefix           string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Leases           uint64                 `protobuf:"varint,2,opt,name=leases,proto3" json:"leases,omitempty"`
+	WithoutRelayData uint64                 `protobuf:"varint,3,opt,name=without_relay_data,json=withoutRelayData,proto3" json:"without_relay_data,omitempty"`
+	Source           string                 `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"` // of the newest lease
+	Relay            string                 `protobuf:"bytes,5,opt,name=relay,proto3" json:"relay,omitempty"`   // a relay of the policy that is on the link, or has no lease; empty if only the link shows that it has a relay
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *LinkWithoutRelayData) Reset() {
+	*x = LinkWithoutRelayData{}
+	mi := &file_admin_v1_relays_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LinkWithoutRelayData) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LinkWithoutRelayData) ProtoMessage() {}
+
+func (x *LinkWithoutRelayData) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_relays_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LinkWithoutRelayData.ProtoReflect.Descriptor instead.
+func (*LinkWithoutRelayData) Descriptor() ([]byte, []int) {
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *LinkWithoutRelayData) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *LinkWithoutRelayData) GetLeases() uint64 {
+	if x != nil {
+		return x.Leases
+	}
+	return 0
+}
+
+func (x *LinkWithoutRelayData) GetWithoutRelayData() uint64 {
+	if x != nil {
+		return x.WithoutRelayData
+	}
+	return 0
+}
+
+func (x *LinkWithoutRelayData) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *LinkWithoutRelayData) GetRelay() string {
+	if x != nil {
+		return x.Relay
+	}
+	return ""
+}
+
 // RenewalReport says whether clients renew their leases, by the called node's copy of them. Its times are cluster time.
 type RenewalReport struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -912,7 +997,7 @@ type RenewalReport struct {
 
 func (x *RenewalReport) Reset() {
 	*x = RenewalReport{}
-	mi := &file_admin_v1_relays_proto_msgTypes[10]
+	mi := &file_admin_v1_relays_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -924,7 +1009,7 @@ func (x *RenewalReport) String() string {
 func (*RenewalReport) ProtoMessage() {}
 
 func (x *RenewalReport) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[10]
+	mi := &file_admin_v1_relays_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -937,7 +1022,7 @@ func (x *RenewalReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewalReport.ProtoReflect.Descriptor instead.
 func (*RenewalReport) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{10}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RenewalReport) GetClients() uint64 {
@@ -1016,7 +1101,7 @@ type RenewalStall struct {
 
 func (x *RenewalStall) Reset() {
 	*x = RenewalStall{}
-	mi := &file_admin_v1_relays_proto_msgTypes[11]
+	mi := &file_admin_v1_relays_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1028,7 +1113,7 @@ func (x *RenewalStall) String() string {
 func (*RenewalStall) ProtoMessage() {}
 
 func (x *RenewalStall) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[11]
+	mi := &file_admin_v1_relays_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1041,7 +1126,7 @@ func (x *RenewalStall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewalStall.ProtoReflect.Descriptor instead.
 func (*RenewalStall) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{11}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RenewalStall) GetAbout() string {
@@ -1185,7 +1270,7 @@ type RenewalHistory struct {
 
 func (x *RenewalHistory) Reset() {
 	*x = RenewalHistory{}
-	mi := &file_admin_v1_relays_proto_msgTypes[12]
+	mi := &file_admin_v1_relays_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1197,7 +1282,7 @@ func (x *RenewalHistory) String() string {
 func (*RenewalHistory) ProtoMessage() {}
 
 func (x *RenewalHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[12]
+	mi := &file_admin_v1_relays_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1210,7 +1295,7 @@ func (x *RenewalHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewalHistory.ProtoReflect.Descriptor instead.
 func (*RenewalHistory) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{12}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RenewalHistory) GetFirstMs() int64 {
@@ -1268,7 +1353,7 @@ type RelayWitness struct {
 
 func (x *RelayWitness) Reset() {
 	*x = RelayWitness{}
-	mi := &file_admin_v1_relays_proto_msgTypes[13]
+	mi := &file_admin_v1_relays_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1365,7 @@ func (x *RelayWitness) String() string {
 func (*RelayWitness) ProtoMessage() {}
 
 func (x *RelayWitness) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[13]
+	mi := &file_admin_v1_relays_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1378,7 @@ func (x *RelayWitness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayWitness.ProtoReflect.Descriptor instead.
 func (*RelayWitness) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{13}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RelayWitness) GetName() string {
@@ -1347,13 +1432,14 @@ type Relay struct {
 	Quiet            bool            `protobuf:"varint,17,opt,name=quiet,proto3" json:"quiet,omitempty"`                             // see RelayReport.quiet
 	Unrenewed        uint64          `protobuf:"varint,18,opt,name=unrenewed,proto3" json:"unrenewed,omitempty"`                     // its leases that have less than a quarter of their lifetime left
 	Renewals         *RenewalHistory `protobuf:"bytes,19,opt,name=renewals,proto3" json:"renewals,omitempty"`                        // set only if the request names one relay
+	Rehearsals       []*Rehearsal    `protobuf:"bytes,20,rep,name=rehearsals,proto3" json:"rehearsals,omitempty"`                    // for each family in which it has leases; a relay without leases has one that is empty
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Relay) Reset() {
 	*x = Relay{}
-	mi := &file_admin_v1_relays_proto_msgTypes[14]
+	mi := &file_admin_v1_relays_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1365,7 +1451,7 @@ func (x *Relay) String() string {
 func (*Relay) ProtoMessage() {}
 
 func (x *Relay) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[14]
+	mi := &file_admin_v1_relays_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1378,7 +1464,7 @@ func (x *Relay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relay.ProtoReflect.Descriptor instead.
 func (*Relay) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{14}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Relay) GetName() string {
@@ -1514,6 +1600,130 @@ func (x *Relay) GetRenewals() *RenewalHistory {
 	return nil
 }
 
+func (x *Relay) GetRehearsals() []*Rehearsal {
+	if x != nil {
+		return x.Rehearsals
+	}
+	return nil
+}
+
+// Rehearsal says what a relay would get in one family if it asked now. If it has several addresses, the worst counts.
+type Rehearsal struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ipv4          bool                   `protobuf:"varint,1,opt,name=ipv4,proto3" json:"ipv4,omitempty"`
+	From          string                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	Entry         string                 `protobuf:"bytes,3,opt,name=entry,proto3" json:"entry,omitempty"`       // the entry of the policy that gives that address its rights; empty: none
+	Type          string                 `protobuf:"bytes,4,opt,name=type,proto3" json:"type,omitempty"`         // of the query, as in RelayQuery
+	Leases        uint64                 `protobuf:"varint,5,opt,name=leases,proto3" json:"leases,omitempty"`    // the leases behind the relay
+	Missing       uint64                 `protobuf:"varint,6,opt,name=missing,proto3" json:"missing,omitempty"`  // those that would not arrive
+	Refusal       string                 `protobuf:"bytes,7,opt,name=refusal,proto3" json:"refusal,omitempty"`   // why the query would be refused
+	Hidden        uint64                 `protobuf:"varint,8,opt,name=hidden,proto3" json:"hidden,omitempty"`    // the missing leases that the entry hides; the others lack the relay-id, unless the query is refused
+	Links         []string               `protobuf:"bytes,9,rep,name=links,proto3" json:"links,omitempty"`       // of the missing leases, at most 20
+	Limited       bool                   `protobuf:"varint,10,opt,name=limited,proto3" json:"limited,omitempty"` // whether the relay gets only some of the cluster's leases: by its relay-id in the policy, or by its entry
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Rehearsal) Reset() {
+	*x = Rehearsal{}
+	mi := &file_admin_v1_relays_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Rehearsal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Rehearsal) ProtoMessage() {}
+
+func (x *Rehearsal) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_relays_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Rehearsal.ProtoReflect.Descriptor instead.
+func (*Rehearsal) Descriptor() ([]byte, []int) {
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Rehearsal) GetIpv4() bool {
+	if x != nil {
+		return x.Ipv4
+	}
+	return false
+}
+
+func (x *Rehearsal) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *Rehearsal) GetEntry() string {
+	if x != nil {
+		return x.Entry
+	}
+	return ""
+}
+
+func (x *Rehearsal) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *Rehearsal) GetLeases() uint64 {
+	if x != nil {
+		return x.Leases
+	}
+	return 0
+}
+
+func (x *Rehearsal) GetMissing() uint64 {
+	if x != nil {
+		return x.Missing
+	}
+	return 0
+}
+
+func (x *Rehearsal) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
+func (x *Rehearsal) GetHidden() uint64 {
+	if x != nil {
+		return x.Hidden
+	}
+	return 0
+}
+
+func (x *Rehearsal) GetLinks() []string {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
+func (x *Rehearsal) GetLimited() bool {
+	if x != nil {
+		return x.Limited
+	}
+	return false
+}
+
 // RelayAnswer compares what a relay was last sent in one family with what the cluster has for it.
 type RelayAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1528,7 +1738,7 @@ type RelayAnswer struct {
 
 func (x *RelayAnswer) Reset() {
 	*x = RelayAnswer{}
-	mi := &file_admin_v1_relays_proto_msgTypes[15]
+	mi := &file_admin_v1_relays_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1540,7 +1750,7 @@ func (x *RelayAnswer) String() string {
 func (*RelayAnswer) ProtoMessage() {}
 
 func (x *RelayAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[15]
+	mi := &file_admin_v1_relays_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1553,7 +1763,7 @@ func (x *RelayAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayAnswer.ProtoReflect.Descriptor instead.
 func (*RelayAnswer) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{15}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RelayAnswer) GetQuery() *RelayQuery {
@@ -1616,8 +1826,8 @@ type RelayQuery struct {
 	DataMissingMs int64          `protobuf:"varint,18,opt,name=data_missing_ms,json=dataMissingMs,proto3" json:"data_missing_ms,omitempty"` // for a subscription: when the node last sent it the status DataMissing; 0: never
 	Ipv4          bool           `protobuf:"varint,19,opt,name=ipv4,proto3" json:"ipv4,omitempty"`                                          // whether this is a DHCPv4 query
 	Narrowed      bool           `protobuf:"varint,20,opt,name=narrowed,proto3" json:"narrowed,omitempty"`                                  // whether it asks only for a span of time, or by relay-id only for one link
-	// Whether the node could not give the whole answer, and has not learnt since that the relay got one. Unlike other failures, this one still
-	// counts when the records of another node are missing.
+	// Whether the node gave no whole answer, or an empty one, and has not learnt since that the relay got one. Unlike other failures, this one
+	// still counts when the records of another node are missing.
 	Outstanding   bool `protobuf:"varint,21,opt,name=outstanding,proto3" json:"outstanding,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1625,7 +1835,7 @@ type RelayQuery struct {
 
 func (x *RelayQuery) Reset() {
 	*x = RelayQuery{}
-	mi := &file_admin_v1_relays_proto_msgTypes[16]
+	mi := &file_admin_v1_relays_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1637,7 +1847,7 @@ func (x *RelayQuery) String() string {
 func (*RelayQuery) ProtoMessage() {}
 
 func (x *RelayQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[16]
+	mi := &file_admin_v1_relays_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1650,7 +1860,7 @@ func (x *RelayQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayQuery.ProtoReflect.Descriptor instead.
 func (*RelayQuery) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{16}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RelayQuery) GetNode() string {
@@ -1809,15 +2019,16 @@ type RelayProblem struct {
 	Leases  uint64                 `protobuf:"varint,4,opt,name=leases,proto3" json:"leases,omitempty"` // HIDDEN, UNASKED, UNSENT: how many it lacks
 	// HIDDEN, UNASKED: the first links of these leases. SHARED: the other relays. STRANGER: the relays whose leases it asks for.
 	Names         []string `protobuf:"bytes,5,rep,name=names,proto3" json:"names,omitempty"`
-	OwnLimit      bool     `protobuf:"varint,6,opt,name=own_limit,json=ownLimit,proto3" json:"own_limit,omitempty"` // LIMIT: whether its stanza sets this kind of limit
-	Uncertain     bool     `protobuf:"varint,7,opt,name=uncertain,proto3" json:"uncertain,omitempty"`               // UNASKED: it asked for these links earlier, and lacks their leases only if it has restarted since
+	OwnLimit      bool     `protobuf:"varint,6,opt,name=own_limit,json=ownLimit,proto3" json:"own_limit,omitempty"`       // LIMIT: whether its stanza sets this kind of limit
+	Uncertain     bool     `protobuf:"varint,7,opt,name=uncertain,proto3" json:"uncertain,omitempty"`                     // UNASKED: it asked for these links earlier, and lacks their leases only if it has restarted since
+	AllowedNow    bool     `protobuf:"varint,8,opt,name=allowed_now,json=allowedNow,proto3" json:"allowed_now,omitempty"` // REFUSED: the policy has changed since, and allows this query
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RelayProblem) Reset() {
 	*x = RelayProblem{}
-	mi := &file_admin_v1_relays_proto_msgTypes[17]
+	mi := &file_admin_v1_relays_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1829,7 +2040,7 @@ func (x *RelayProblem) String() string {
 func (*RelayProblem) ProtoMessage() {}
 
 func (x *RelayProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[17]
+	mi := &file_admin_v1_relays_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1842,7 +2053,7 @@ func (x *RelayProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayProblem.ProtoReflect.Descriptor instead.
 func (*RelayProblem) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{17}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RelayProblem) GetKind() RelayProblem_Kind {
@@ -1894,6 +2105,13 @@ func (x *RelayProblem) GetUncertain() bool {
 	return false
 }
 
+func (x *RelayProblem) GetAllowedNow() bool {
+	if x != nil {
+		return x.AllowedNow
+	}
+	return false
+}
+
 // LeaseCounts holds statistics from one scan of all leases. The lists in it have a limited length, and may be incomplete.
 type LeaseCounts struct {
 	state                   protoimpl.MessageState `protogen:"open.v1"`
@@ -1909,15 +2127,16 @@ type LeaseCounts struct {
 	CountedMs               int64                  `protobuf:"varint,10,opt,name=counted_ms,json=countedMs,proto3" json:"counted_ms,omitempty"`
 	// The same statistics for IPv4 leases; absent if there are no IPv4 leases. For IPv4, relay data means option 82. The fields above
 	// count only IPv6 leases, except for the field falls, which covers both families.
-	Ipv4          *LeaseCounts `protobuf:"bytes,11,opt,name=ipv4,proto3" json:"ipv4,omitempty"`
-	LinkPools     []*PoolCount `protobuf:"bytes,12,rep,name=link_pools,json=linkPools,proto3" json:"link_pools,omitempty"` // the 100 fullest entries of all links' pool_use, of both families, the fullest first
+	Ipv4          *LeaseCounts      `protobuf:"bytes,11,opt,name=ipv4,proto3" json:"ipv4,omitempty"`
+	LinkPools     []*PoolCount      `protobuf:"bytes,12,rep,name=link_pools,json=linkPools,proto3" json:"link_pools,omitempty"` // the 100 fullest entries of all links' pool_use, of both families, the fullest first
+	Unshared      []*UnsharedLeases `protobuf:"bytes,13,rep,name=unshared,proto3" json:"unshared,omitempty"`                    // of both families
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LeaseCounts) Reset() {
 	*x = LeaseCounts{}
-	mi := &file_admin_v1_relays_proto_msgTypes[18]
+	mi := &file_admin_v1_relays_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1929,7 +2148,7 @@ func (x *LeaseCounts) String() string {
 func (*LeaseCounts) ProtoMessage() {}
 
 func (x *LeaseCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[18]
+	mi := &file_admin_v1_relays_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1942,7 +2161,7 @@ func (x *LeaseCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseCounts.ProtoReflect.Descriptor instead.
 func (*LeaseCounts) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{18}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *LeaseCounts) GetLeases() uint64 {
@@ -2029,6 +2248,98 @@ func (x *LeaseCounts) GetLinkPools() []*PoolCount {
 	return nil
 }
 
+func (x *LeaseCounts) GetUnshared() []*UnsharedLeases {
+	if x != nil {
+		return x.Unshared
+	}
+	return nil
+}
+
+// UnsharedLeases counts the leases that only one server of a source has, although the agents of all have looked well after their last change.
+type UnsharedLeases struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	Agent         string                 `protobuf:"bytes,2,opt,name=agent,proto3" json:"agent,omitempty"`
+	Leases        uint64                 `protobuf:"varint,3,opt,name=leases,proto3" json:"leases,omitempty"`
+	Links         []string               `protobuf:"bytes,4,rep,name=links,proto3" json:"links,omitempty"`                              // at most 20
+	CompleteMs    int64                  `protobuf:"varint,5,opt,name=complete_ms,json=completeMs,proto3" json:"complete_ms,omitempty"` // the cluster time of the oldest of these looks
+	Polled        bool                   `protobuf:"varint,6,opt,name=polled,proto3" json:"polled,omitempty"`                           // whether all other agents of the source look by listing all leases
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnsharedLeases) Reset() {
+	*x = UnsharedLeases{}
+	mi := &file_admin_v1_relays_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnsharedLeases) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnsharedLeases) ProtoMessage() {}
+
+func (x *UnsharedLeases) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_v1_relays_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnsharedLeases.ProtoReflect.Descriptor instead.
+func (*UnsharedLeases) Descriptor() ([]byte, []int) {
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *UnsharedLeases) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *UnsharedLeases) GetAgent() string {
+	if x != nil {
+		return x.Agent
+	}
+	return ""
+}
+
+func (x *UnsharedLeases) GetLeases() uint64 {
+	if x != nil {
+		return x.Leases
+	}
+	return 0
+}
+
+func (x *UnsharedLeases) GetLinks() []string {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
+func (x *UnsharedLeases) GetCompleteMs() int64 {
+	if x != nil {
+		return x.CompleteMs
+	}
+	return 0
+}
+
+func (x *UnsharedLeases) GetPolled() bool {
+	if x != nil {
+		return x.Polled
+	}
+	return false
+}
+
 type RelayIDCount struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	RelayId       []byte                 `protobuf:"bytes,1,opt,name=relay_id,json=relayId,proto3" json:"relay_id,omitempty"`
@@ -2040,7 +2351,7 @@ type RelayIDCount struct {
 
 func (x *RelayIDCount) Reset() {
 	*x = RelayIDCount{}
-	mi := &file_admin_v1_relays_proto_msgTypes[19]
+	mi := &file_admin_v1_relays_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2052,7 +2363,7 @@ func (x *RelayIDCount) String() string {
 func (*RelayIDCount) ProtoMessage() {}
 
 func (x *RelayIDCount) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[19]
+	mi := &file_admin_v1_relays_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2065,7 +2376,7 @@ func (x *RelayIDCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayIDCount.ProtoReflect.Descriptor instead.
 func (*RelayIDCount) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{19}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RelayIDCount) GetRelayId() []byte {
@@ -2107,7 +2418,7 @@ type LinkCount struct {
 
 func (x *LinkCount) Reset() {
 	*x = LinkCount{}
-	mi := &file_admin_v1_relays_proto_msgTypes[20]
+	mi := &file_admin_v1_relays_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2119,7 +2430,7 @@ func (x *LinkCount) String() string {
 func (*LinkCount) ProtoMessage() {}
 
 func (x *LinkCount) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[20]
+	mi := &file_admin_v1_relays_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2132,7 +2443,7 @@ func (x *LinkCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkCount.ProtoReflect.Descriptor instead.
 func (*LinkCount) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{20}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *LinkCount) GetPrefix() string {
@@ -2217,7 +2528,7 @@ type PoolCount struct {
 
 func (x *PoolCount) Reset() {
 	*x = PoolCount{}
-	mi := &file_admin_v1_relays_proto_msgTypes[21]
+	mi := &file_admin_v1_relays_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2229,7 +2540,7 @@ func (x *PoolCount) String() string {
 func (*PoolCount) ProtoMessage() {}
 
 func (x *PoolCount) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[21]
+	mi := &file_admin_v1_relays_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2242,7 +2553,7 @@ func (x *PoolCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolCount.ProtoReflect.Descriptor instead.
 func (*PoolCount) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{21}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PoolCount) GetPrefix() string {
@@ -2316,7 +2627,7 @@ type LeaseFall struct {
 
 func (x *LeaseFall) Reset() {
 	*x = LeaseFall{}
-	mi := &file_admin_v1_relays_proto_msgTypes[22]
+	mi := &file_admin_v1_relays_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2328,7 +2639,7 @@ func (x *LeaseFall) String() string {
 func (*LeaseFall) ProtoMessage() {}
 
 func (x *LeaseFall) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_v1_relays_proto_msgTypes[22]
+	mi := &file_admin_v1_relays_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2341,7 +2652,7 @@ func (x *LeaseFall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseFall.ProtoReflect.Descriptor instead.
 func (*LeaseFall) Descriptor() ([]byte, []int) {
-	return file_admin_v1_relays_proto_rawDescGZIP(), []int{22}
+	return file_admin_v1_relays_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LeaseFall) GetSource() string {
@@ -2416,7 +2727,7 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x05whole\x18\x05 \x01(\bR\x05whole\x122\n" +
 	"\x15certificate_not_after\x18\x06 \x01(\x03R\x13certificateNotAfter\x124\n" +
 	"\x16certificate_not_before\x18\a \x01(\x03R\x14certificateNotBefore\x12\x19\n" +
-	"\bno_route\x18\b \x01(\bR\anoRoute\"\x97\x05\n" +
+	"\bno_route\x18\b \x01(\bR\anoRoute\"\xfa\x05\n" +
 	"\vRelayReport\x12\x15\n" +
 	"\x06now_ms\x18\x01 \x01(\x03R\x05nowMs\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x126\n" +
@@ -2435,7 +2746,14 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\aanswers\x18\r \x03(\v2\x19.leasehold.admin.v1.RelayR\aanswers\x12%\n" +
 	"\x0eunasked_leases\x18\x0e \x01(\x04R\runaskedLeases\x12\x14\n" +
 	"\x05quiet\x18\x0f \x01(\rR\x05quiet\x12=\n" +
-	"\brenewals\x18\x10 \x01(\v2!.leasehold.admin.v1.RenewalReportR\brenewals\"\x82\x02\n" +
+	"\brenewals\x18\x10 \x01(\v2!.leasehold.admin.v1.RenewalReportR\brenewals\x12a\n" +
+	"\x18links_without_relay_data\x18\x11 \x03(\v2(.leasehold.admin.v1.LinkWithoutRelayDataR\x15linksWithoutRelayData\"\xa2\x01\n" +
+	"\x14LinkWithoutRelayData\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
+	"\x06leases\x18\x02 \x01(\x04R\x06leases\x12,\n" +
+	"\x12without_relay_data\x18\x03 \x01(\x04R\x10withoutRelayData\x12\x16\n" +
+	"\x06source\x18\x04 \x01(\tR\x06source\x12\x14\n" +
+	"\x05relay\x18\x05 \x01(\tR\x05relay\"\x82\x02\n" +
 	"\rRenewalReport\x12\x18\n" +
 	"\aclients\x18\x01 \x01(\x04R\aclients\x12\x18\n" +
 	"\awatched\x18\x02 \x01(\x04R\awatched\x12\x12\n" +
@@ -2480,7 +2798,7 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12\x14\n" +
 	"\x05error\x18\x03 \x01(\tR\x05error\x12\x12\n" +
-	"\x04runs\x18\x04 \x01(\bR\x04runs\"\xb8\x05\n" +
+	"\x04runs\x18\x04 \x01(\bR\x04runs\"\xf7\x05\n" +
 	"\x05Relay\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x19\n" +
@@ -2505,7 +2823,22 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\aanswers\x18\x10 \x03(\v2\x1f.leasehold.admin.v1.RelayAnswerR\aanswers\x12\x14\n" +
 	"\x05quiet\x18\x11 \x01(\bR\x05quiet\x12\x1c\n" +
 	"\tunrenewed\x18\x12 \x01(\x04R\tunrenewed\x12>\n" +
-	"\brenewals\x18\x13 \x01(\v2\".leasehold.admin.v1.RenewalHistoryR\brenewals\"\xb4\x01\n" +
+	"\brenewals\x18\x13 \x01(\v2\".leasehold.admin.v1.RenewalHistoryR\brenewals\x12=\n" +
+	"\n" +
+	"rehearsals\x18\x14 \x03(\v2\x1d.leasehold.admin.v1.RehearsalR\n" +
+	"rehearsals\"\xf1\x01\n" +
+	"\tRehearsal\x12\x12\n" +
+	"\x04ipv4\x18\x01 \x01(\bR\x04ipv4\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\tR\x04from\x12\x14\n" +
+	"\x05entry\x18\x03 \x01(\tR\x05entry\x12\x12\n" +
+	"\x04type\x18\x04 \x01(\tR\x04type\x12\x16\n" +
+	"\x06leases\x18\x05 \x01(\x04R\x06leases\x12\x18\n" +
+	"\amissing\x18\x06 \x01(\x04R\amissing\x12\x18\n" +
+	"\arefusal\x18\a \x01(\tR\arefusal\x12\x16\n" +
+	"\x06hidden\x18\b \x01(\x04R\x06hidden\x12\x14\n" +
+	"\x05links\x18\t \x03(\tR\x05links\x12\x18\n" +
+	"\alimited\x18\n" +
+	" \x01(\bR\alimited\"\xb4\x01\n" +
 	"\vRelayAnswer\x124\n" +
 	"\x05query\x18\x01 \x01(\v2\x1e.leasehold.admin.v1.RelayQueryR\x05query\x12\x12\n" +
 	"\x04sent\x18\x02 \x01(\x04R\x04sent\x12\x18\n" +
@@ -2553,7 +2886,7 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\tHANDSHAKE\x10\x05\x12\v\n" +
 	"\aRUNNING\x10\x06\x12\x0e\n" +
 	"\n" +
-	"UNANSWERED\x10\a\"\x8b\x04\n" +
+	"UNANSWERED\x10\a\"\xac\x04\n" +
 	"\fRelayProblem\x129\n" +
 	"\x04kind\x18\x01 \x01(\x0e2%.leasehold.admin.v1.RelayProblem.KindR\x04kind\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x124\n" +
@@ -2561,7 +2894,9 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x06leases\x18\x04 \x01(\x04R\x06leases\x12\x14\n" +
 	"\x05names\x18\x05 \x03(\tR\x05names\x12\x1b\n" +
 	"\town_limit\x18\x06 \x01(\bR\bownLimit\x12\x1c\n" +
-	"\tuncertain\x18\a \x01(\bR\tuncertain\"\x85\x02\n" +
+	"\tuncertain\x18\a \x01(\bR\tuncertain\x12\x1f\n" +
+	"\vallowed_now\x18\b \x01(\bR\n" +
+	"allowedNow\"\x85\x02\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aREFUSED\x10\x01\x12\t\n" +
@@ -2586,7 +2921,7 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x06SHARED\x10\x0e\x12\t\n" +
 	"\x05MOVED\x10\x0f\x12\x0f\n" +
 	"\vCERTIFICATE\x10\x10\x12\f\n" +
-	"\bNO_ROUTE\x10\x11\"\xd8\x04\n" +
+	"\bNO_ROUTE\x10\x11\"\x98\x05\n" +
 	"\vLeaseCounts\x12\x16\n" +
 	"\x06leases\x18\x01 \x01(\x04R\x06leases\x12,\n" +
 	"\x12without_relay_data\x18\x02 \x01(\x04R\x10withoutRelayData\x12;\n" +
@@ -2602,7 +2937,16 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	" \x01(\x03R\tcountedMs\x123\n" +
 	"\x04ipv4\x18\v \x01(\v2\x1f.leasehold.admin.v1.LeaseCountsR\x04ipv4\x12<\n" +
 	"\n" +
-	"link_pools\x18\f \x03(\v2\x1d.leasehold.admin.v1.PoolCountR\tlinkPools\"W\n" +
+	"link_pools\x18\f \x03(\v2\x1d.leasehold.admin.v1.PoolCountR\tlinkPools\x12>\n" +
+	"\bunshared\x18\r \x03(\v2\".leasehold.admin.v1.UnsharedLeasesR\bunshared\"\xa5\x01\n" +
+	"\x0eUnsharedLeases\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\tR\x06source\x12\x14\n" +
+	"\x05agent\x18\x02 \x01(\tR\x05agent\x12\x16\n" +
+	"\x06leases\x18\x03 \x01(\x04R\x06leases\x12\x14\n" +
+	"\x05links\x18\x04 \x03(\tR\x05links\x12\x1f\n" +
+	"\vcomplete_ms\x18\x05 \x01(\x03R\n" +
+	"completeMs\x12\x16\n" +
+	"\x06polled\x18\x06 \x01(\bR\x06polled\"W\n" +
 	"\fRelayIDCount\x12\x19\n" +
 	"\brelay_id\x18\x01 \x01(\fR\arelayId\x12\x16\n" +
 	"\x06leases\x18\x02 \x01(\x04R\x06leases\x12\x14\n" +
@@ -2653,7 +2997,7 @@ func file_admin_v1_relays_proto_rawDescGZIP() []byte {
 }
 
 var file_admin_v1_relays_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_admin_v1_relays_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_admin_v1_relays_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_admin_v1_relays_proto_goTypes = []any{
 	(RelayQuery_Kind)(0),           // 0: leasehold.admin.v1.RelayQuery.Kind
 	(RelayQuery_End)(0),            // 1: leasehold.admin.v1.RelayQuery.End
@@ -2668,64 +3012,70 @@ var file_admin_v1_relays_proto_goTypes = []any{
 	(*ListRequestorsResponse)(nil), // 10: leasehold.admin.v1.ListRequestorsResponse
 	(*Requestor)(nil),              // 11: leasehold.admin.v1.Requestor
 	(*RelayReport)(nil),            // 12: leasehold.admin.v1.RelayReport
-	(*RenewalReport)(nil),          // 13: leasehold.admin.v1.RenewalReport
-	(*RenewalStall)(nil),           // 14: leasehold.admin.v1.RenewalStall
-	(*RenewalHistory)(nil),         // 15: leasehold.admin.v1.RenewalHistory
-	(*RelayWitness)(nil),           // 16: leasehold.admin.v1.RelayWitness
-	(*Relay)(nil),                  // 17: leasehold.admin.v1.Relay
-	(*RelayAnswer)(nil),            // 18: leasehold.admin.v1.RelayAnswer
-	(*RelayQuery)(nil),             // 19: leasehold.admin.v1.RelayQuery
-	(*RelayProblem)(nil),           // 20: leasehold.admin.v1.RelayProblem
-	(*LeaseCounts)(nil),            // 21: leasehold.admin.v1.LeaseCounts
-	(*RelayIDCount)(nil),           // 22: leasehold.admin.v1.RelayIDCount
-	(*LinkCount)(nil),              // 23: leasehold.admin.v1.LinkCount
-	(*PoolCount)(nil),              // 24: leasehold.admin.v1.PoolCount
-	(*LeaseFall)(nil),              // 25: leasehold.admin.v1.LeaseFall
+	(*LinkWithoutRelayData)(nil),   // 13: leasehold.admin.v1.LinkWithoutRelayData
+	(*RenewalReport)(nil),          // 14: leasehold.admin.v1.RenewalReport
+	(*RenewalStall)(nil),           // 15: leasehold.admin.v1.RenewalStall
+	(*RenewalHistory)(nil),         // 16: leasehold.admin.v1.RenewalHistory
+	(*RelayWitness)(nil),           // 17: leasehold.admin.v1.RelayWitness
+	(*Relay)(nil),                  // 18: leasehold.admin.v1.Relay
+	(*Rehearsal)(nil),              // 19: leasehold.admin.v1.Rehearsal
+	(*RelayAnswer)(nil),            // 20: leasehold.admin.v1.RelayAnswer
+	(*RelayQuery)(nil),             // 21: leasehold.admin.v1.RelayQuery
+	(*RelayProblem)(nil),           // 22: leasehold.admin.v1.RelayProblem
+	(*LeaseCounts)(nil),            // 23: leasehold.admin.v1.LeaseCounts
+	(*UnsharedLeases)(nil),         // 24: leasehold.admin.v1.UnsharedLeases
+	(*RelayIDCount)(nil),           // 25: leasehold.admin.v1.RelayIDCount
+	(*LinkCount)(nil),              // 26: leasehold.admin.v1.LinkCount
+	(*PoolCount)(nil),              // 27: leasehold.admin.v1.PoolCount
+	(*LeaseFall)(nil),              // 28: leasehold.admin.v1.LeaseFall
 }
 var file_admin_v1_relays_proto_depIdxs = []int32{
 	12, // 0: leasehold.admin.v1.ListRelaysResponse.report:type_name -> leasehold.admin.v1.RelayReport
-	17, // 1: leasehold.admin.v1.ListRelaysResponse.relays:type_name -> leasehold.admin.v1.Relay
-	21, // 2: leasehold.admin.v1.CountLeasesResponse.counts:type_name -> leasehold.admin.v1.LeaseCounts
-	23, // 3: leasehold.admin.v1.CountLinksResponse.links:type_name -> leasehold.admin.v1.LinkCount
+	18, // 1: leasehold.admin.v1.ListRelaysResponse.relays:type_name -> leasehold.admin.v1.Relay
+	23, // 2: leasehold.admin.v1.CountLeasesResponse.counts:type_name -> leasehold.admin.v1.LeaseCounts
+	26, // 3: leasehold.admin.v1.CountLinksResponse.links:type_name -> leasehold.admin.v1.LinkCount
 	11, // 4: leasehold.admin.v1.ListRequestorsResponse.requestors:type_name -> leasehold.admin.v1.Requestor
-	19, // 5: leasehold.admin.v1.Requestor.queries:type_name -> leasehold.admin.v1.RelayQuery
-	16, // 6: leasehold.admin.v1.RelayReport.nodes:type_name -> leasehold.admin.v1.RelayWitness
-	21, // 7: leasehold.admin.v1.RelayReport.counts:type_name -> leasehold.admin.v1.LeaseCounts
-	17, // 8: leasehold.admin.v1.RelayReport.troubled:type_name -> leasehold.admin.v1.Relay
-	17, // 9: leasehold.admin.v1.RelayReport.answers:type_name -> leasehold.admin.v1.Relay
-	13, // 10: leasehold.admin.v1.RelayReport.renewals:type_name -> leasehold.admin.v1.RenewalReport
-	14, // 11: leasehold.admin.v1.RenewalReport.stalls:type_name -> leasehold.admin.v1.RenewalStall
-	14, // 12: leasehold.admin.v1.RenewalReport.unseen:type_name -> leasehold.admin.v1.RenewalStall
-	23, // 13: leasehold.admin.v1.Relay.links:type_name -> leasehold.admin.v1.LinkCount
-	19, // 14: leasehold.admin.v1.Relay.queries:type_name -> leasehold.admin.v1.RelayQuery
-	20, // 15: leasehold.admin.v1.Relay.problems:type_name -> leasehold.admin.v1.RelayProblem
-	18, // 16: leasehold.admin.v1.Relay.answers:type_name -> leasehold.admin.v1.RelayAnswer
-	15, // 17: leasehold.admin.v1.Relay.renewals:type_name -> leasehold.admin.v1.RenewalHistory
-	19, // 18: leasehold.admin.v1.RelayAnswer.query:type_name -> leasehold.admin.v1.RelayQuery
-	0,  // 19: leasehold.admin.v1.RelayQuery.kind:type_name -> leasehold.admin.v1.RelayQuery.Kind
-	1,  // 20: leasehold.admin.v1.RelayQuery.end:type_name -> leasehold.admin.v1.RelayQuery.End
-	2,  // 21: leasehold.admin.v1.RelayProblem.kind:type_name -> leasehold.admin.v1.RelayProblem.Kind
-	19, // 22: leasehold.admin.v1.RelayProblem.query:type_name -> leasehold.admin.v1.RelayQuery
-	22, // 23: leasehold.admin.v1.LeaseCounts.relay_ids:type_name -> leasehold.admin.v1.RelayIDCount
-	24, // 24: leasehold.admin.v1.LeaseCounts.pools:type_name -> leasehold.admin.v1.PoolCount
-	25, // 25: leasehold.admin.v1.LeaseCounts.falls:type_name -> leasehold.admin.v1.LeaseFall
-	21, // 26: leasehold.admin.v1.LeaseCounts.ipv4:type_name -> leasehold.admin.v1.LeaseCounts
-	24, // 27: leasehold.admin.v1.LeaseCounts.link_pools:type_name -> leasehold.admin.v1.PoolCount
-	24, // 28: leasehold.admin.v1.LinkCount.pool_use:type_name -> leasehold.admin.v1.PoolCount
-	15, // 29: leasehold.admin.v1.LinkCount.renewals:type_name -> leasehold.admin.v1.RenewalHistory
-	3,  // 30: leasehold.admin.v1.Relays.ListRelays:input_type -> leasehold.admin.v1.ListRelaysRequest
-	5,  // 31: leasehold.admin.v1.Relays.CountLeases:input_type -> leasehold.admin.v1.CountLeasesRequest
-	7,  // 32: leasehold.admin.v1.Relays.CountLinks:input_type -> leasehold.admin.v1.CountLinksRequest
-	9,  // 33: leasehold.admin.v1.Relays.ListRequestors:input_type -> leasehold.admin.v1.ListRequestorsRequest
-	4,  // 34: leasehold.admin.v1.Relays.ListRelays:output_type -> leasehold.admin.v1.ListRelaysResponse
-	6,  // 35: leasehold.admin.v1.Relays.CountLeases:output_type -> leasehold.admin.v1.CountLeasesResponse
-	8,  // 36: leasehold.admin.v1.Relays.CountLinks:output_type -> leasehold.admin.v1.CountLinksResponse
-	10, // 37: leasehold.admin.v1.Relays.ListRequestors:output_type -> leasehold.admin.v1.ListRequestorsResponse
-	34, // [34:38] is the sub-list for method output_type
-	30, // [30:34] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	21, // 5: leasehold.admin.v1.Requestor.queries:type_name -> leasehold.admin.v1.RelayQuery
+	17, // 6: leasehold.admin.v1.RelayReport.nodes:type_name -> leasehold.admin.v1.RelayWitness
+	23, // 7: leasehold.admin.v1.RelayReport.counts:type_name -> leasehold.admin.v1.LeaseCounts
+	18, // 8: leasehold.admin.v1.RelayReport.troubled:type_name -> leasehold.admin.v1.Relay
+	18, // 9: leasehold.admin.v1.RelayReport.answers:type_name -> leasehold.admin.v1.Relay
+	14, // 10: leasehold.admin.v1.RelayReport.renewals:type_name -> leasehold.admin.v1.RenewalReport
+	13, // 11: leasehold.admin.v1.RelayReport.links_without_relay_data:type_name -> leasehold.admin.v1.LinkWithoutRelayData
+	15, // 12: leasehold.admin.v1.RenewalReport.stalls:type_name -> leasehold.admin.v1.RenewalStall
+	15, // 13: leasehold.admin.v1.RenewalReport.unseen:type_name -> leasehold.admin.v1.RenewalStall
+	26, // 14: leasehold.admin.v1.Relay.links:type_name -> leasehold.admin.v1.LinkCount
+	21, // 15: leasehold.admin.v1.Relay.queries:type_name -> leasehold.admin.v1.RelayQuery
+	22, // 16: leasehold.admin.v1.Relay.problems:type_name -> leasehold.admin.v1.RelayProblem
+	20, // 17: leasehold.admin.v1.Relay.answers:type_name -> leasehold.admin.v1.RelayAnswer
+	16, // 18: leasehold.admin.v1.Relay.renewals:type_name -> leasehold.admin.v1.RenewalHistory
+	19, // 19: leasehold.admin.v1.Relay.rehearsals:type_name -> leasehold.admin.v1.Rehearsal
+	21, // 20: leasehold.admin.v1.RelayAnswer.query:type_name -> leasehold.admin.v1.RelayQuery
+	0,  // 21: leasehold.admin.v1.RelayQuery.kind:type_name -> leasehold.admin.v1.RelayQuery.Kind
+	1,  // 22: leasehold.admin.v1.RelayQuery.end:type_name -> leasehold.admin.v1.RelayQuery.End
+	2,  // 23: leasehold.admin.v1.RelayProblem.kind:type_name -> leasehold.admin.v1.RelayProblem.Kind
+	21, // 24: leasehold.admin.v1.RelayProblem.query:type_name -> leasehold.admin.v1.RelayQuery
+	25, // 25: leasehold.admin.v1.LeaseCounts.relay_ids:type_name -> leasehold.admin.v1.RelayIDCount
+	27, // 26: leasehold.admin.v1.LeaseCounts.pools:type_name -> leasehold.admin.v1.PoolCount
+	28, // 27: leasehold.admin.v1.LeaseCounts.falls:type_name -> leasehold.admin.v1.LeaseFall
+	23, // 28: leasehold.admin.v1.LeaseCounts.ipv4:type_name -> leasehold.admin.v1.LeaseCounts
+	27, // 29: leasehold.admin.v1.LeaseCounts.link_pools:type_name -> leasehold.admin.v1.PoolCount
+	24, // 30: leasehold.admin.v1.LeaseCounts.unshared:type_name -> leasehold.admin.v1.UnsharedLeases
+	27, // 31: leasehold.admin.v1.LinkCount.pool_use:type_name -> leasehold.admin.v1.PoolCount
+	16, // 32: leasehold.admin.v1.LinkCount.renewals:type_name -> leasehold.admin.v1.RenewalHistory
+	3,  // 33: leasehold.admin.v1.Relays.ListRelays:input_type -> leasehold.admin.v1.ListRelaysRequest
+	5,  // 34: leasehold.admin.v1.Relays.CountLeases:input_type -> leasehold.admin.v1.CountLeasesRequest
+	7,  // 35: leasehold.admin.v1.Relays.CountLinks:input_type -> leasehold.admin.v1.CountLinksRequest
+	9,  // 36: leasehold.admin.v1.Relays.ListRequestors:input_type -> leasehold.admin.v1.ListRequestorsRequest
+	4,  // 37: leasehold.admin.v1.Relays.ListRelays:output_type -> leasehold.admin.v1.ListRelaysResponse
+	6,  // 38: leasehold.admin.v1.Relays.CountLeases:output_type -> leasehold.admin.v1.CountLeasesResponse
+	8,  // 39: leasehold.admin.v1.Relays.CountLinks:output_type -> leasehold.admin.v1.CountLinksResponse
+	10, // 40: leasehold.admin.v1.Relays.ListRequestors:output_type -> leasehold.admin.v1.ListRequestorsResponse
+	37, // [37:41] is the sub-list for method output_type
+	33, // [33:37] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_admin_v1_relays_proto_init() }
@@ -2739,7 +3089,7 @@ func file_admin_v1_relays_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_v1_relays_proto_rawDesc), len(file_admin_v1_relays_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   23,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

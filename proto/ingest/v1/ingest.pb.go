@@ -1548,6 +1548,8 @@ type Report struct {
 	// Whether the agent is set up to read its server's lease file or the log of its database, although it may prove by lists for a while.
 	ReadsChanges  bool            `protobuf:"varint,17,opt,name=reads_changes,json=readsChanges,proto3" json:"reads_changes,omitempty"`
 	Relationships []*Relationship `protobuf:"bytes,18,rep,name=relationships,proto3" json:"relationships,omitempty"` // at most 64; none while the server does not answer
+	Version       *string         `protobuf:"bytes,19,opt,name=version,proto3,oneof" json:"version,omitempty"`       // of Leasehold's agent; empty for another program
+	Subnets       *Subnets        `protobuf:"bytes,20,opt,name=subnets,proto3" json:"subnets,omitempty"`             // with relationships: in the session's first report that has them, and after each change
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1708,6 +1710,73 @@ func (x *Report) GetRelationships() []*Relationship {
 	return nil
 }
 
+func (x *Report) GetVersion() string {
+	if x != nil && x.Version != nil {
+		return *x.Version
+	}
+	return ""
+}
+
+func (x *Report) GetSubnets() *Subnets {
+	if x != nil {
+		return x.Subnets
+	}
+	return nil
+}
+
+// Subnets lets the leader compare the servers of a pair.
+type Subnets struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Names         []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`               // sorted, such as "pool 192.0.2.0/25"; none if there are more than 30,000
+	AgeMs         uint64                 `protobuf:"varint,2,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // time since they changed
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Subnets) Reset() {
+	*x = Subnets{}
+	mi := &file_ingest_v1_ingest_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Subnets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Subnets) ProtoMessage() {}
+
+func (x *Subnets) ProtoReflect() protoreflect.Message {
+	mi := &file_ingest_v1_ingest_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Subnets.ProtoReflect.Descriptor instead.
+func (*Subnets) Descriptor() ([]byte, []int) {
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Subnets) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *Subnets) GetAgeMs() uint64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
 // Relationship is what one server knows of its pair: one relationship of Kea's HA hook, or one failover peer of ISC dhcpd. States are in
 // the server's own words.
 type Relationship struct {
@@ -1720,17 +1789,19 @@ type Relationship struct {
 	PartnerState  string                 `protobuf:"bytes,6,opt,name=partner_state,json=partnerState,proto3" json:"partner_state,omitempty"` // empty: the server does not hear its partner
 	PartnerScopes []string               `protobuf:"bytes,7,rep,name=partner_scopes,json=partnerScopes,proto3" json:"partner_scopes,omitempty"`
 	Interrupted   bool                   `protobuf:"varint,8,opt,name=interrupted,proto3" json:"interrupted,omitempty"`                             // Kea has not heard its partner for max-response-delay
-	DisabledBy    string                 `protobuf:"bytes,9,opt,name=disabled_by,json=disabledBy,proto3" json:"disabled_by,omitempty"`              // why Kea gives no lease: "user", "database", "ha", or "updates" that fail; empty: it does, or does not say
+	DisabledBy    string                 `protobuf:"bytes,9,opt,name=disabled_by,json=disabledBy,proto3" json:"disabled_by,omitempty"`              // why Kea gives no lease: "user", "database", "ha", or "updates" that fail; for dhcpd, "partner"; empty: it does, or does not say
 	SendsNoLeases bool                   `protobuf:"varint,10,opt,name=sends_no_leases,json=sendsNoLeases,proto3" json:"sends_no_leases,omitempty"` // Kea sends no lease updates, and has no database that its partner could share
 	UnusualMs     uint64                 `protobuf:"varint,11,opt,name=unusual_ms,json=unusualMs,proto3" json:"unusual_ms,omitempty"`               // for how long the server has been seen outside its normal state, without progress
 	PatienceMs    uint64                 `protobuf:"varint,12,opt,name=patience_ms,json=patienceMs,proto3" json:"patience_ms,omitempty"`            // how long an ordinary restart may take, by the server's timers
+	NormalMs      uint64                 `protobuf:"varint,13,opt,name=normal_ms,json=normalMs,proto3" json:"normal_ms,omitempty"`                  // for how long it has been seen in its normal state
+	SyncsNoLeases bool                   `protobuf:"varint,14,opt,name=syncs_no_leases,json=syncsNoLeases,proto3" json:"syncs_no_leases,omitempty"` // Kea fetches no leases when it returns, and has no database that its partner could share
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Relationship) Reset() {
 	*x = Relationship{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[14]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1742,7 +1813,7 @@ func (x *Relationship) String() string {
 func (*Relationship) ProtoMessage() {}
 
 func (x *Relationship) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[14]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1755,7 +1826,7 @@ func (x *Relationship) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relationship.ProtoReflect.Descriptor instead.
 func (*Relationship) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{14}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Relationship) GetName() string {
@@ -1842,6 +1913,20 @@ func (x *Relationship) GetPatienceMs() uint64 {
 	return 0
 }
 
+func (x *Relationship) GetNormalMs() uint64 {
+	if x != nil {
+		return x.NormalMs
+	}
+	return 0
+}
+
+func (x *Relationship) GetSyncsNoLeases() bool {
+	if x != nil {
+		return x.SyncsNoLeases
+	}
+	return false
+}
+
 // Declined counts the addresses in a link's pools that the DHCP server gives to nobody at present, because clients have declined them.
 type Declined struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1853,7 +1938,7 @@ type Declined struct {
 
 func (x *Declined) Reset() {
 	*x = Declined{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[15]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1865,7 +1950,7 @@ func (x *Declined) String() string {
 func (*Declined) ProtoMessage() {}
 
 func (x *Declined) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[15]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1878,7 +1963,7 @@ func (x *Declined) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Declined.ProtoReflect.Descriptor instead.
 func (*Declined) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{15}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Declined) GetLink() string {
@@ -1907,7 +1992,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[16]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1919,7 +2004,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[16]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1932,7 +2017,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{16}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Problem) GetCode() string {
@@ -1971,7 +2056,7 @@ type FeedResponse struct {
 
 func (x *FeedResponse) Reset() {
 	*x = FeedResponse{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[17]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1983,7 +2068,7 @@ func (x *FeedResponse) String() string {
 func (*FeedResponse) ProtoMessage() {}
 
 func (x *FeedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[17]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1996,7 +2081,7 @@ func (x *FeedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedResponse.ProtoReflect.Descriptor instead.
 func (*FeedResponse) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{17}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FeedResponse) GetResponse() isFeedResponse_Response {
@@ -2087,7 +2172,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[18]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2099,7 +2184,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[18]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2112,7 +2197,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{18}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Welcome) GetAppliedSequence() uint64 {
@@ -2168,7 +2253,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[19]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2180,7 +2265,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[19]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2193,7 +2278,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{19}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Ack) GetSequence() uint64 {
@@ -2230,7 +2315,7 @@ type Counts struct {
 
 func (x *Counts) Reset() {
 	*x = Counts{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[20]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2242,7 +2327,7 @@ func (x *Counts) String() string {
 func (*Counts) ProtoMessage() {}
 
 func (x *Counts) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[20]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2255,7 +2340,7 @@ func (x *Counts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counts.ProtoReflect.Descriptor instead.
 func (*Counts) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{20}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Counts) GetChanged() uint64 {
@@ -2297,7 +2382,7 @@ type Rewind struct {
 
 func (x *Rewind) Reset() {
 	*x = Rewind{}
-	mi := &file_ingest_v1_ingest_proto_msgTypes[21]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2309,7 +2394,7 @@ func (x *Rewind) String() string {
 func (*Rewind) ProtoMessage() {}
 
 func (x *Rewind) ProtoReflect() protoreflect.Message {
-	mi := &file_ingest_v1_ingest_proto_msgTypes[21]
+	mi := &file_ingest_v1_ingest_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2322,7 +2407,7 @@ func (x *Rewind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rewind.ProtoReflect.Descriptor instead.
 func (*Rewind) Descriptor() ([]byte, []int) {
-	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{21}
+	return file_ingest_v1_ingest_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Rewind) GetNextSequence() uint64 {
@@ -2444,7 +2529,7 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\bcomplete\x18\x06 \x01(\bR\bcomplete\x12\x14\n" +
 	"\x05title\x18\a \x01(\tR\x05title\x12%\n" +
 	"\x0eshared_network\x18\b \x01(\tR\rsharedNetwork\x12#\n" +
-	"\raddress_pools\x18\t \x03(\tR\faddressPools\"\xa6\x06\n" +
+	"\raddress_pools\x18\t \x03(\tR\faddressPools\"\x89\a\n" +
 	"\x06Report\x12\x1a\n" +
 	"\binstance\x18\x01 \x01(\tR\binstance\x12\x19\n" +
 	"\bclock_ms\x18\x02 \x01(\x12R\aclockMs\x12\x1c\n" +
@@ -2465,13 +2550,20 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\funchanged_ms\x18\x0f \x01(\x04H\x04R\vunchangedMs\x88\x01\x01\x129\n" +
 	"\bdeclined\x18\x10 \x03(\v2\x1d.leasehold.ingest.v1.DeclinedR\bdeclined\x12#\n" +
 	"\rreads_changes\x18\x11 \x01(\bR\freadsChanges\x12G\n" +
-	"\rrelationships\x18\x12 \x03(\v2!.leasehold.ingest.v1.RelationshipR\rrelationshipsB\n" +
+	"\rrelationships\x18\x12 \x03(\v2!.leasehold.ingest.v1.RelationshipR\rrelationships\x12\x1d\n" +
+	"\aversion\x18\x13 \x01(\tH\x05R\aversion\x88\x01\x01\x126\n" +
+	"\asubnets\x18\x14 \x01(\v2\x1c.leasehold.ingest.v1.SubnetsR\asubnetsB\n" +
 	"\n" +
 	"\b_skew_msB\x10\n" +
 	"\x0e_change_age_msB\x10\n" +
 	"\x0e_resync_age_msB\a\n" +
 	"\x05_awayB\x0f\n" +
-	"\r_unchanged_ms\"\xf5\x02\n" +
+	"\r_unchanged_msB\n" +
+	"\n" +
+	"\b_version\"6\n" +
+	"\aSubnets\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\x12\x15\n" +
+	"\x06age_ms\x18\x02 \x01(\x04R\x05ageMs\"\xba\x03\n" +
 	"\fRelationship\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x14\n" +
@@ -2488,7 +2580,9 @@ const file_ingest_v1_ingest_proto_rawDesc = "" +
 	"\n" +
 	"unusual_ms\x18\v \x01(\x04R\tunusualMs\x12\x1f\n" +
 	"\vpatience_ms\x18\f \x01(\x04R\n" +
-	"patienceMs\"<\n" +
+	"patienceMs\x12\x1b\n" +
+	"\tnormal_ms\x18\r \x01(\x04R\bnormalMs\x12&\n" +
+	"\x0fsyncs_no_leases\x18\x0e \x01(\bR\rsyncsNoLeases\"<\n" +
 	"\bDeclined\x12\x12\n" +
 	"\x04link\x18\x01 \x01(\tR\x04link\x12\x1c\n" +
 	"\taddresses\x18\x02 \x01(\x04R\taddresses\"E\n" +
@@ -2551,7 +2645,7 @@ func file_ingest_v1_ingest_proto_rawDescGZIP() []byte {
 }
 
 var file_ingest_v1_ingest_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_ingest_v1_ingest_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_ingest_v1_ingest_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_ingest_v1_ingest_proto_goTypes = []any{
 	(Family)(0),          // 0: leasehold.ingest.v1.Family
 	(Kind)(0),            // 1: leasehold.ingest.v1.Kind
@@ -2570,22 +2664,23 @@ var file_ingest_v1_ingest_proto_goTypes = []any{
 	(*End4)(nil),         // 14: leasehold.ingest.v1.End4
 	(*Link)(nil),         // 15: leasehold.ingest.v1.Link
 	(*Report)(nil),       // 16: leasehold.ingest.v1.Report
-	(*Relationship)(nil), // 17: leasehold.ingest.v1.Relationship
-	(*Declined)(nil),     // 18: leasehold.ingest.v1.Declined
-	(*Problem)(nil),      // 19: leasehold.ingest.v1.Problem
-	(*FeedResponse)(nil), // 20: leasehold.ingest.v1.FeedResponse
-	(*Welcome)(nil),      // 21: leasehold.ingest.v1.Welcome
-	(*Ack)(nil),          // 22: leasehold.ingest.v1.Ack
-	(*Counts)(nil),       // 23: leasehold.ingest.v1.Counts
-	(*Rewind)(nil),       // 24: leasehold.ingest.v1.Rewind
-	(*Looked)(nil),       // 25: leasehold.ingest.v1.Looked
-	(*Look)(nil),         // 26: leasehold.ingest.v1.Look
+	(*Subnets)(nil),      // 17: leasehold.ingest.v1.Subnets
+	(*Relationship)(nil), // 18: leasehold.ingest.v1.Relationship
+	(*Declined)(nil),     // 19: leasehold.ingest.v1.Declined
+	(*Problem)(nil),      // 20: leasehold.ingest.v1.Problem
+	(*FeedResponse)(nil), // 21: leasehold.ingest.v1.FeedResponse
+	(*Welcome)(nil),      // 22: leasehold.ingest.v1.Welcome
+	(*Ack)(nil),          // 23: leasehold.ingest.v1.Ack
+	(*Counts)(nil),       // 24: leasehold.ingest.v1.Counts
+	(*Rewind)(nil),       // 25: leasehold.ingest.v1.Rewind
+	(*Looked)(nil),       // 26: leasehold.ingest.v1.Looked
+	(*Look)(nil),         // 27: leasehold.ingest.v1.Look
 }
 var file_ingest_v1_ingest_proto_depIdxs = []int32{
 	4,  // 0: leasehold.ingest.v1.FeedRequest.hello:type_name -> leasehold.ingest.v1.Hello
 	5,  // 1: leasehold.ingest.v1.FeedRequest.batch:type_name -> leasehold.ingest.v1.Batch
 	16, // 2: leasehold.ingest.v1.FeedRequest.report:type_name -> leasehold.ingest.v1.Report
-	25, // 3: leasehold.ingest.v1.FeedRequest.looked:type_name -> leasehold.ingest.v1.Looked
+	26, // 3: leasehold.ingest.v1.FeedRequest.looked:type_name -> leasehold.ingest.v1.Looked
 	0,  // 4: leasehold.ingest.v1.Hello.family:type_name -> leasehold.ingest.v1.Family
 	6,  // 5: leasehold.ingest.v1.Batch.changes:type_name -> leasehold.ingest.v1.Changes
 	7,  // 6: leasehold.ingest.v1.Batch.resync_begin:type_name -> leasehold.ingest.v1.ResyncBegin
@@ -2601,21 +2696,22 @@ var file_ingest_v1_ingest_proto_depIdxs = []int32{
 	1,  // 16: leasehold.ingest.v1.End.kind:type_name -> leasehold.ingest.v1.Kind
 	2,  // 17: leasehold.ingest.v1.End.reason:type_name -> leasehold.ingest.v1.Reason
 	2,  // 18: leasehold.ingest.v1.End4.reason:type_name -> leasehold.ingest.v1.Reason
-	19, // 19: leasehold.ingest.v1.Report.problems:type_name -> leasehold.ingest.v1.Problem
-	18, // 20: leasehold.ingest.v1.Report.declined:type_name -> leasehold.ingest.v1.Declined
-	17, // 21: leasehold.ingest.v1.Report.relationships:type_name -> leasehold.ingest.v1.Relationship
-	21, // 22: leasehold.ingest.v1.FeedResponse.welcome:type_name -> leasehold.ingest.v1.Welcome
-	22, // 23: leasehold.ingest.v1.FeedResponse.ack:type_name -> leasehold.ingest.v1.Ack
-	24, // 24: leasehold.ingest.v1.FeedResponse.rewind:type_name -> leasehold.ingest.v1.Rewind
-	26, // 25: leasehold.ingest.v1.FeedResponse.look:type_name -> leasehold.ingest.v1.Look
-	23, // 26: leasehold.ingest.v1.Ack.counts:type_name -> leasehold.ingest.v1.Counts
-	3,  // 27: leasehold.ingest.v1.Ingest.Feed:input_type -> leasehold.ingest.v1.FeedRequest
-	20, // 28: leasehold.ingest.v1.Ingest.Feed:output_type -> leasehold.ingest.v1.FeedResponse
-	28, // [28:29] is the sub-list for method output_type
-	27, // [27:28] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	20, // 19: leasehold.ingest.v1.Report.problems:type_name -> leasehold.ingest.v1.Problem
+	19, // 20: leasehold.ingest.v1.Report.declined:type_name -> leasehold.ingest.v1.Declined
+	18, // 21: leasehold.ingest.v1.Report.relationships:type_name -> leasehold.ingest.v1.Relationship
+	17, // 22: leasehold.ingest.v1.Report.subnets:type_name -> leasehold.ingest.v1.Subnets
+	22, // 23: leasehold.ingest.v1.FeedResponse.welcome:type_name -> leasehold.ingest.v1.Welcome
+	23, // 24: leasehold.ingest.v1.FeedResponse.ack:type_name -> leasehold.ingest.v1.Ack
+	25, // 25: leasehold.ingest.v1.FeedResponse.rewind:type_name -> leasehold.ingest.v1.Rewind
+	27, // 26: leasehold.ingest.v1.FeedResponse.look:type_name -> leasehold.ingest.v1.Look
+	24, // 27: leasehold.ingest.v1.Ack.counts:type_name -> leasehold.ingest.v1.Counts
+	3,  // 28: leasehold.ingest.v1.Ingest.Feed:input_type -> leasehold.ingest.v1.FeedRequest
+	21, // 29: leasehold.ingest.v1.Ingest.Feed:output_type -> leasehold.ingest.v1.FeedResponse
+	29, // [29:30] is the sub-list for method output_type
+	28, // [28:29] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_ingest_v1_ingest_proto_init() }
@@ -2645,7 +2741,7 @@ func file_ingest_v1_ingest_proto_init() {
 		(*Change_End4)(nil),
 	}
 	file_ingest_v1_ingest_proto_msgTypes[13].OneofWrappers = []any{}
-	file_ingest_v1_ingest_proto_msgTypes[17].OneofWrappers = []any{
+	file_ingest_v1_ingest_proto_msgTypes[18].OneofWrappers = []any{
 		(*FeedResponse_Welcome)(nil),
 		(*FeedResponse_Ack)(nil),
 		(*FeedResponse_Rewind)(nil),
@@ -2657,7 +2753,7 @@ func file_ingest_v1_ingest_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ingest_v1_ingest_proto_rawDesc), len(file_ingest_v1_ingest_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,4 +21,5 @@ const (
 	MaxProblems      = 32
 	MaxDeclined      = 256
 	MaxRelationships = 64
+	MaxSubnetNames   = 30_000
 )

@@ -53,9 +53,10 @@ func (s *sight) seesFree(a netip.Addr) bool {
 
 // sees reports whether the requestor may see a lease.
 func (s *sight) sees(link binding.LinkID, e *binding.Entry) bool {
-	if s.seesLink(link) {
-		return true
-	}
+	return s.seesLink(link) || s.seesRelayID(e)
+}
+
+func (s *sight) seesRelayID(e *binding.Entry) bool {
 	id := binding.SubOption(binding.ReadLease4(e.Prefix.Addr(), nil, e.Options).RelayAgentInfo, binding.SubOptionRelayID)
 	return len(id) > 0 && slices.ContainsFunc(s.to.RelayIDs, func(want []byte) bool { return string(want) == string(id) })
 }

@@ -66,7 +66,7 @@ func runFeeder(cmd *cobra.Command, cfg config.Feeder, from string, nodes *cli.No
 	if err != nil {
 		return err
 	}
-	f.Advice = nodes.Advice()
+	f.Advice, f.Version = nodes.Advice(), cmd.Root().Version
 	return f.Run(cmd.Context(), hangup)
 }
 

@@ -43,6 +43,7 @@ type FeederProcess struct {
 	cfg         config.Feeder
 	host        *host.Host
 	Log         *slog.Logger
+	Version     string // of the program
 	Advice      string // the advice to log while no node accepts the feed; if empty, a default advice is used
 	Sources     []FeederSource
 	metrics     *feed.Metrics
@@ -197,7 +198,7 @@ func (f *FeederProcess) runSource(ctx context.Context, i int) {
 	for logged := (time.Time{}); ; {
 		c := FeedConfig(s.Name, f.cfg.Cluster, 0, f.Log, nil) // the agent names its source itself
 		c.Instance, c.Metrics, c.DialOptions, c.Advice = f.cfg.Instance, f.metrics, append(Dial(f.credentials), rpc.WithNames(&f.names)), f.Advice
-		c.Host = f.host
+		c.Host, c.Version = f.host, f.Version
 		if own := f.credentials; own != nil {
 			c.Certificate = func() (time.Time, time.Duration) { return own.NotAfter(), certificate.Lifetime(own.Certificate()) }
 		}

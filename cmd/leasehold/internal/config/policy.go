@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -101,6 +102,9 @@ func LoadPolicy(file string) (Policy, error) {
 	return p, err
 }
 
+// NoVersion is the version that LoadPolicyToApply gives a file without one.
+const NoVersion = math.MaxUint32
+
 // LoadPolicyToApply is LoadPolicy for a file that will replace the cluster's policy. It also refuses a file without any key, because a
 // failed `leasehold policy get > FILE` leaves such a file.
 func LoadPolicyToApply(file string) (Policy, error) {
@@ -111,7 +115,7 @@ func LoadPolicyToApply(file string) (Policy, error) {
 	if root, problems := parseDocument(data); len(problems) == 0 && len(root.Content) == 0 {
 		return Policy{}, fmt.Errorf("%s has no content: begin with what `leasehold policy get` prints", file)
 	}
-	p, _, err := parse(file, data, nil, Policy{}, (*checker).checkClusterPolicy)
+	p, _, err := parse(file, data, nil, Policy{Version: NoVersion}, (*checker).checkClusterPolicy)
 	return p, err
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // minWithoutRelayData is the minimum number of leases without relay data that causes a warning. Only leases on links with a relay count. Fewer
@@ -22,7 +23,7 @@ const StoreRelayData = `For leases from feed push, add the member "relays" to ea
 func countRules() []Rule {
 	return []Rule{{
 		ID: LeasesNoRelayData, About: Cluster, Severity: Warning, Alert: time.Hour, Find: leasesWithoutRelayData,
-		Means:  "Ten or more leases on links with a relay have no relay data. Fewer, and those on other links, are a note: their clients may need no relay.",
+		Means:  "The newest leases of a link have no relay data, and a relay needs it. Or ten or more leases on links with a relay have none. Fewer, and those on other links, are a note: their clients may need no relay.",
 		Effect: "Queries by relay-id and remote-id do not find these leases: after a restart of their relay, these customers have no route.",
 		Cure:   StoreRelayData + " Until then, a query by link-address finds those that lie in a subnet or pool of that link.",
 	}, {
@@ -78,17 +79,36 @@ func explainMissingRelayID(c *adminv1.LeaseCounts, lease, option, relayData stri
 	return strings.Join(lines, "\n")
 }
 
-func leasesWithoutRelayData(o *adminv1.Overview) []*Finding {
-	c := o.GetRelays().GetCounts()
-	if c.GetWithoutRelayData() == 0 || c.GetWithoutRelayData() == c.GetLeases() && c.GetRelayedWithoutRelayData() == 0 && !o.GetRelays().GetAskedByRelayData() {
-		return nil // nothing says that there are relays at all
+func describeLinkWithoutRelayData(l *adminv1.LinkWithoutRelayData) string {
+	text := fmt.Sprintf("%d of %s on %s have no relay data, also the newest, from %s", l.GetWithoutRelayData(), formatLeases(l.GetLeases()), l.GetPrefix(), l.GetSource())
+	if l.GetRelay() != "" {
+		text += "; they may be those of " + l.GetRelay()
+	}
+	return text
+}
+
+func leasesWithoutRelayData(o *adminv1.Overview) (out []*Finding) {
+	c, causes := o.GetRelays().GetCounts(), findAgentProblems("%s", ingestv1.ProblemNoRelayData)(o)
+	others := int64(c.GetWithoutRelayData())
+	for _, l := range o.GetRelays().GetLinksWithoutRelayData() {
+		f := &Finding{About: Link, Subject: l.GetPrefix(), Title: "New leases on " + l.GetPrefix() + " have no relay data", Evidence: describeLinkWithoutRelayData(l), Customers: l.GetWithoutRelayData()}
+		if i := slices.IndexFunc(causes, func(cause *Finding) bool { return cause.GetSubject() == l.GetSource() }); i >= 0 {
+			f.Evidence += "; " + causes[i].GetEvidence()
+		}
+		if out = append(out, f); strings.Contains(l.GetPrefix(), ":") {
+			others -= int64(l.GetWithoutRelayData())
+		}
+	}
+	showsRelays := c.GetWithoutRelayData() < c.GetLeases() || c.GetRelayedWithoutRelayData() > 0 || o.GetRelays().GetAskedByRelayData()
+	if others <= 0 || !showsRelays {
+		return out
 	}
 	sources := c.GetSourcesWithoutRelayData()
 	f := &Finding{Title: WithoutRelayData(c), Evidence: fmt.Sprintf("they are from %s; %d are on links that have a relay", formatNames(sources, len(sources)), c.GetRelayedWithoutRelayData())}
 	if c.GetRelayedWithoutRelayData() < minWithoutRelayData {
 		f.Severity = Note
 	}
-	return []*Finding{f}
+	return append(out, f)
 }
 
 func leasesFalling(o *adminv1.Overview) (out []*Finding) {

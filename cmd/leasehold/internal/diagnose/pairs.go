@@ -5,6 +5,9 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/mod/semver"
+
+	"github.com/leasehold/leasehold/cluster/admin"
 	"github.com/leasehold/leasehold/cluster/ingest"
 	"github.com/leasehold/leasehold/internal/wording"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -33,6 +36,11 @@ func pairRules() []Rule {
 		Means:  "A source has 32 agents, which is the limit, and the cluster refuses another.",
 		Effect: "Relays miss the leases that only this agent's server has. Its DHCPv4 leases may be called free.",
 		Cure:   "Use another source name for this server and its partner.",
+	}, {
+		ID: "agent-outdated", About: Source, Severity: Note, Find: agentOutdated,
+		Means:  "An agent has an older version of Leasehold than all nodes.",
+		Effect: "It lacks the mends and the checks of newer versions.",
+		Cure:   "Upgrade the agent (docs/upgrade.md).", Commands: []string{"leasehold sources"},
 	}, {
 		ID: "server-in-maintenance", About: Source, Severity: Note, Alert: 2 * time.Minute, Find: serverInMaintenance,
 		Means:  "An operator has said that a DHCP server is down, with `leasehold sources maintenance`. It is a warning if all servers of a source are in maintenance.",
@@ -90,6 +98,18 @@ func agentRefused(o *adminv1.Overview) (out []*Finding) {
 		}
 	}
 	return out
+}
+
+func agentOutdated(o *adminv1.Overview) []*Finding {
+	return findAtAgents(o, func(s *adminv1.Source, a *adminv1.Agent) *Finding {
+		isNotNewer := func(n *adminv1.NodeStatus) bool { // a build without a tag has no place in the order
+			return !semver.IsValid(a.GetVersion()) || semver.Compare(n.GetVersion(), a.GetVersion()) <= 0
+		}
+		if nodes := o.GetStatus().GetNodes(); a.GetVersion() != admin.OldAgent && (len(nodes) == 0 || slices.ContainsFunc(nodes, isNotNewer)) {
+			return nil
+		}
+		return &Finding{Title: "An agent of " + s.GetName() + " is older than the nodes", Evidence: "agent " + a.GetInstance() + " has the version " + a.GetVersion()}
+	})
 }
 
 func leasesStale(o *adminv1.Overview) (out []*Finding) {

@@ -3,6 +3,8 @@ package diagnose
 import (
 	"slices"
 	"time"
+
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
 // This file decides whether a pair of DHCP servers is well. It lists the few states that are; any other that lasts is not.
@@ -35,7 +37,10 @@ type server struct {
 	missesPartner bool
 	hasGivenUp    bool // it has missed its partner for max-response-delay
 	sendsNoLeases bool
-	isHub         bool // it has further relationships
+	syncsNoLeases bool
+	normalFor     time.Duration
+	agent         *adminv1.Agent // nil unless it reports
+	isHub         bool           // it has further relationships
 
 	isAnnounced  bool // an operator has said that it is down
 	isUnreadable bool // its agent warns of it already
@@ -77,18 +82,23 @@ func (r *relationship) judge() verdict {
 func (r *relationship) answersClients(s *server) bool {
 	states := []string{r.mode, "communication-recovery", partnerDown, partnerInMaintenance, terminated}
 	if r.mode == dhcpdFailover {
-		states = []string{"normal", "communications-interrupted", partnerDown, "resolution-interrupted", "conflict-done"}
+		states = []string{"normal", "communications-interrupted", partnerDown} // dhcp_failover_set_service_state in its server/failover.c
 	}
 	return s.disabledBy == "" && slices.Contains(states, s.state)
 }
 
 // servesAll reports whether each client has a server. Nobody sees whether its relay reaches that server.
 func (r *relationship) servesAll() bool {
-	if r.mode == dhcpdFailover { // a dhcpd without a normal partner serves everybody
-		return r.answersClients(&r.own) || r.answersClients(&r.other)
-	}
-	if r.findState(syncing) != nil { // it disables its partner meanwhile, which Kea before 3.0 does not show
-		return false
+	n := r.countServedScopes()
+	return n > 1 || (n == 1 && r.mode != loadBalancing)
+}
+
+func (r *relationship) countServedScopes() int {
+	switch {
+	case r.mode == dhcpdFailover && r.find(r.answersClients) != nil: // a dhcpd without a normal partner serves everybody
+		return 1
+	case r.findState(syncing) != nil: // it disables its partner meanwhile, which Kea before 3.0 does not show
+		return 0
 	}
 	served := map[string]bool{}
 	for _, s := range r.servers() {
@@ -98,7 +108,7 @@ func (r *relationship) servesAll() bool {
 			}
 		}
 	}
-	return len(served) > 1 || (len(served) == 1 && r.mode != loadBalancing)
+	return len(served)
 }
 
 // sharesLeases reports whether each server gets the leases of the other. Kea does not show whether a backup gets them.

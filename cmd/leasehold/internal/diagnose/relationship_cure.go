@@ -11,6 +11,7 @@ import (
 
 const (
 	seePairStates = "See A pair that is not well in docs/monitoring.md."
+	seeDhcpdAlone = "See A dhcpd that waits for its partner in docs/monitoring.md."
 	cureAnyPair   = "Look whether both servers run and reach each other, and read their logs. " + seePairStates
 )
 
@@ -56,7 +57,7 @@ func (r *relationship) cureAbsence(v verdict) string {
 	case r.own.state == backupState:
 		return "Start " + other + ". A backup never serves clients."
 	case r.mode == dhcpdFailover:
-		return start + "Read the log of " + own + "."
+		return start + "Only if it stays down, make " + own + " serve alone. " + seeDhcpdAlone
 	case r.own.isHub:
 		return start + "Send no command to " + own + ": it is a hub, and would apply it to all branches. See docs/details/kea.md#hub-and-spokes."
 	case r.own.state == inMaintenance:

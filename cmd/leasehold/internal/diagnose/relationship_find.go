@@ -20,11 +20,15 @@ func findUnwellPairs(o *adminv1.Overview, serving bool) (out []*Finding) {
 		for _, r := range listRelationships(s) {
 			switch v := r.judge(); {
 			case !v.warns || v.serves != serving:
+				continue
 			case f != nil:
 				f.Evidence += ". " + r.describe()
 			default:
 				f = &Finding{Subject: s.GetName(), Title: fmt.Sprintf(v.title(), s.GetName()), Evidence: r.describe(), Cure: r.cure(v)}
 				out = append(out, f)
+			}
+			if r.countServedScopes() == 0 {
+				f.Severity, f.Title = Critical, "The pair "+s.GetName()+" serves nobody"
 			}
 		}
 	}
@@ -59,6 +63,8 @@ func (s *server) describe(partnerRuns bool) string {
 		return s.name + " has stopped"
 	case s.disabledBy == "updates":
 		text += ", and confirms none of the leases that it offers"
+	case s.disabledBy == "partner":
+		text += ", and answers nobody because of the last state of its partner"
 	case s.disabledBy != "":
 		text += ", and its DHCP service is disabled"
 	}
@@ -109,7 +115,7 @@ func newRelationship(a *adminv1.Agent, x *adminv1.Relationship) *relationship {
 		own: server{name: a.GetInstance(), state: x.GetState(), scopes: x.GetScopes(), disabledBy: x.GetDisabledBy(), reports: true,
 			unusualFor: milliseconds(x.GetUnusualMs()), missesPartner: x.GetPartnerState() == "" && sendsHeartbeats,
 			hasGivenUp:    x.GetInterrupted() && !isStarting,
-			sendsNoLeases: x.GetSendsNoLeases(), isHub: len(a.GetRelationships()) > 1},
+			sendsNoLeases: x.GetSendsNoLeases(), syncsNoLeases: x.GetSyncsNoLeases(), normalFor: milliseconds(x.GetNormalMs()), agent: a, isHub: len(a.GetRelationships()) > 1},
 		other: server{name: x.GetPartner(), state: x.GetPartnerState(), scopes: x.GetPartnerScopes()}}
 }
 

@@ -20,8 +20,8 @@ func TestEveryPairOfStates(t *testing.T) {
 	for _, tc := range []struct{ mode, serving, resting string }{ // the normal state comes first
 		{hotStandby, "hot-standby" + keaServes, "load-balancing" + keaRests},
 		{loadBalancing, "load-balancing" + keaServes, "hot-standby" + keaRests},
-		{dhcpdFailover, "normal communications-interrupted partner-down resolution-interrupted conflict-done",
-			"startup recover recover-wait recover-done potential-conflict paused shutdown unknown"},
+		{dhcpdFailover, "normal communications-interrupted partner-down",
+			"resolution-interrupted conflict-done startup recover recover-wait recover-done potential-conflict paused shutdown unknown"},
 	} {
 		serving := strings.Fields(tc.serving)
 		states := slices.Concat(serving, strings.Fields(tc.resting))

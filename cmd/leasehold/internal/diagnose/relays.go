@@ -53,7 +53,7 @@ func relayRules() []Rule {
 		Cure:   "Make the relay ask by the relay-id or link-address that it puts into its clients' messages, and let the DHCP server store relay data.",
 	}, {
 		ID: RelayIncomplete, About: Relay, Severity: Warning, Alert: 5 * time.Minute, Find: relayIncomplete,
-		Means:  "The cluster has leases of a relay that it does not get: its stanza hides them, its queries do not select them, or its answer lacked them.",
+		Means:  "The cluster has leases of a relay that it does not get. A rehearsal shows that its stanza hides them or refuses its query, or that they lack its relay-id. Or its queries do not select them, or its answer lacked them.",
 		Effect: "After a restart the relay has no route for these customers until they renew.",
 		Cure:   "Correct its stanza or its queries, and make it ask again.",
 	}, {
@@ -133,7 +133,6 @@ func findRelayProblems(kind adminv1.RelayProblem_Kind, grace time.Duration, titl
 
 // isUnproven reports whether a problem should be only a note, because it may not come from a real relay, or may affect no customer.
 func isUnproven(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayProblem) bool {
-	counts := countsFor(report, p.GetQuery())
 	triesNextNode := p.GetKind() == adminv1.RelayProblem_CUT_OFF || p.GetKind() == adminv1.RelayProblem_GONE || p.GetKind() == adminv1.RelayProblem_LIMIT
 	switch q := p.GetQuery(); {
 	case triesNextNode && slices.ContainsFunc(report.GetNodes(), (*adminv1.RelayWitness).GetRuns): // a node that sent no records may have answered, as during an upgrade
@@ -151,8 +150,7 @@ func isUnproven(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayP
 	case q.GetKind() == adminv1.RelayQuery_CONNECTION: // it may be `leasehold query`, which soon gives up
 		return !r.GetConfigured() && r.GetLeases() == 0 && (milliseconds(q.GetLastMs()-q.GetFirstMs()) < resubscribeGrace || q.GetCount() < 10)
 	case p.GetKind() == adminv1.RelayProblem_EMPTY: // a relay without customers rightly gets nothing
-		unclaimed := slices.ContainsFunc(counts.GetRelayIds(), func(id *adminv1.RelayIDCount) bool { return id.GetRelay() == "" })
-		return r.GetLeases() == 0 && !unclaimed && counts.GetWithoutRelayData()+counts.GetWithoutRelayId() == 0
+		return r.GetLeases() == 0 && !hasUnclaimedLeases(countsFor(report, q))
 	}
 	return false
 }
@@ -229,7 +227,7 @@ func nobodyAllowed(o *adminv1.Overview) []*Finding {
 }
 
 func relayIncomplete(o *adminv1.Overview) []*Finding {
-	return slices.Concat(findRelayProblems(adminv1.RelayProblem_HIDDEN, 0, "The policy hides leases of %s from it")(o),
+	return slices.Concat(findRelayProblems(adminv1.RelayProblem_HIDDEN, 0, "%s would not get all of its leases")(o),
 		findRelayProblems(adminv1.RelayProblem_UNASKED, 0, "%s does not ask for all of its leases")(o), findRelayProblems(adminv1.RelayProblem_UNSENT, 0, "%s did not get all of its leases")(o))
 }
 
@@ -263,14 +261,14 @@ func relayUnknown(o *adminv1.Overview) []*Finding {
 	return []*Finding{f}
 }
 
-// AddRelay returns the command that adds an address to the policy. The operator must choose the name, because anybody can ask by a relay's
-// relay-id.
+// AddRelay returns the command that adds an address to the policy, as a new relay. It takes no name from the query, because anybody can ask
+// by a relay's relay-id.
 func AddRelay(address string) string {
-	if _, err := netip.ParseAddr(address); err != nil {
-		address = "ADDRESS"
-	}
 	address, _, _ = strings.Cut(address, "%") // the policy has no zones
-	return shell.Command("leasehold relays add NAME %s", address)
+	if _, err := netip.ParseAddr(address); err != nil {
+		return "leasehold relays add NAME ADDRESS"
+	}
+	return shell.Command("leasehold relays add %s %s", "relay-"+strings.NewReplacer(":", "-", ".", "-").Replace(address), address)
 }
 
 func relayNeverAsked(o *adminv1.Overview) []*Finding {

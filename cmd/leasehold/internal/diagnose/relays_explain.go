@@ -40,6 +40,9 @@ func cureOf(r *adminv1.Relay, p *adminv1.RelayProblem) (string, []string) {
 	edit := []string{"leasehold policy get > policy.yaml", "leasehold policy apply policy.yaml"}
 	switch p.GetKind() {
 	case adminv1.RelayProblem_REFUSED:
+		if p.GetAllowedNow() {
+			return "The policy allows this query now, but the relay has got nothing yet. Make it ask again.", look
+		}
 		return cureOfRefusal(q, stanza, look, edit)
 	case adminv1.RelayProblem_LIMIT:
 		own, general := "max_connections", "the limit that is named above"
@@ -67,7 +70,7 @@ func cureOf(r *adminv1.Relay, p *adminv1.RelayProblem) (string, []string) {
 		}
 		return "Make the relay ask by the relay-id that it puts into its clients' messages. The relay-ids in leases:", []string{"leasehold relays"}
 	case adminv1.RelayProblem_HIDDEN:
-		return "Add these links to restricted in " + stanza + ", and make the relay ask again:", edit
+		return cureOfRehearsal(rehearsalOf(r, p), edit)
 	case adminv1.RelayProblem_UNASKED:
 		return "Make the relay ask for all of its links, or by the relay-id that it puts into every client's messages. If these leases are another relay's, give this one's relay-id:",
 			[]string{"leasehold relays add NAME ADDRESS --relay-id HEX"}
@@ -122,7 +125,7 @@ func Evidence(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayPro
 	case kind == adminv1.RelayProblem_EMPTY && q.GetType() == "relay-id":
 		text += "\n" + NoSuchRelayID(report.GetCounts())
 	case kind == adminv1.RelayProblem_HIDDEN:
-		text += fmt.Sprintf("\nThe stanza %s hides %d of its leases, on %s.", r.GetEntry(), p.GetLeases(), names)
+		return describeRehearsals(&adminv1.Relay{Rehearsals: []*adminv1.Rehearsal{rehearsalOf(r, p)}})
 	case kind == adminv1.RelayProblem_UNASKED && q.GetType() == "relay-id":
 		text += fmt.Sprintf("\n%d of its leases, on %s, have another relay-id or none.", p.GetLeases(), names)
 	case kind == adminv1.RelayProblem_UNASKED:

@@ -32,7 +32,7 @@ func serverRules() []Rule {
 			"Kea may write leases that it has refused meanwhile: they count until they run out. Half a line stays until Kea's next cleanup (lfc-interval).",
 	}, {
 		ID: PairNotServing, About: Source, Severity: Warning, Alert: time.Minute, Find: pairNotServing,
-		Means:  "No server of a pair is seen to serve some of its clients, for longer than a restart takes.",
+		Means:  "No server of a pair is seen to serve some of its clients, for longer than a restart takes. It is critical if it is seen to serve nobody.",
 		Effect: "New customers get no lease, and the others go offline when theirs end. With load-balancing, that may be half of them.",
 		Cure:   cureAnyPair,
 	}, {
@@ -41,6 +41,12 @@ func serverRules() []Rule {
 		Effect: "When the server that serves fails, its partner may not take over, or may give addresses in use to other customers. " +
 			"Customers whose relays do not reach the server that serves get no lease now.",
 		Cure: cureAnyPair,
+	}, {
+		ID: "pair-differs", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: pairDiffers,
+		Means: "One server of a pair lacks subnets, subnet ids, pools or leases of the other. Or a Kea with a lease file fetches no leases when it returns.",
+		Effect: "A server may give addresses in use to other customers, at the latest when its partner fails. " +
+			"Kea gives no lease in a subnet that its partner lacks.",
+		Cure: "Give both servers the same subnets and pools. " + cureUnsharedLeases,
 	}, {
 		ID: SubnetGone, About: Link, Severity: Warning, Alert: time.Minute,
 		Find:   findServerProblems(ingestv1.ProblemSubnetGone, "", "The DHCP server of %s no longer has the subnet %s"),

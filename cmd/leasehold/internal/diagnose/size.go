@@ -46,7 +46,7 @@ func MayConcernCustomers(f *Finding) bool {
 func customersOf(o *adminv1.Overview, f *Finding) (n uint64) {
 	counts := o.GetRelays().GetCounts()
 	switch {
-	case f.GetId() == "clock":
+	case f.GetId() == "clock", f.GetId() == "agent-outdated":
 	case f.GetId() == LeasesNoRelayData:
 		return counts.GetWithoutRelayData()
 	case f.GetId() == LeasesFalling:

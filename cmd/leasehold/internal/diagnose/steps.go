@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -36,6 +37,8 @@ type Step struct {
 	Finding  string   `json:"finding,omitempty"` // for a failed step: the id of the rule that explains it
 	Cure     string   `json:"cure,omitempty"`
 	Commands []string `json:"commands,omitempty"`
+
+	isPast bool // for a failed step: the failure says nothing about the relay's next query
 }
 
 // Steps checks the path from the DHCP server to one relay. The first failed step is the cause of the relay's problem. findings are the cluster's
@@ -72,7 +75,16 @@ func failedStep(id, evidence string) Step {
 func stepFailedByProblem(report *adminv1.RelayReport, r *adminv1.Relay, p *adminv1.RelayProblem) Step {
 	f := New(RuleOf(p.GetKind()), explainProblem(report, r, p))
 	step := Step{State: Failed, Evidence: f.GetEvidence(), Short: Got(p.GetQuery()), Finding: f.GetId(), Cure: f.GetCure(), Commands: f.GetCommands()}
-	if p.GetLeases() > 0 {
+	switch p.GetKind() {
+	case adminv1.RelayProblem_HIDDEN, adminv1.RelayProblem_EMPTY, adminv1.RelayProblem_SHARED:
+	case adminv1.RelayProblem_REFUSED, adminv1.RelayProblem_UNASKED:
+		step.isPast = p.GetAllowedNow() || f.GetSeverity() == Note || p.GetQuery().GetKind() == adminv1.RelayQuery_SUBSCRIPTION
+	default:
+		step.isPast = true
+	}
+	if p.GetKind() == adminv1.RelayProblem_HIDDEN {
+		step.Short = "it would lack " + formatLeases(p.GetLeases())
+	} else if p.GetLeases() > 0 {
 		step.Short = "it lacks " + formatLeases(p.GetLeases())
 	} else if p.GetKind() == adminv1.RelayProblem_SHARED {
 		step.Short = "another relay has the same relay-id"
@@ -181,6 +193,11 @@ func relayDataStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Fi
 	if step, ok := stepFailedByFinding(r, findings, SourceNoRelayData); ok {
 		return step
 	}
+	for _, l := range report.GetLinksWithoutRelayData() {
+		if link, err := netip.ParsePrefix(l.GetPrefix()); err == nil && (isOnLink(r, link) || l.GetRelay() == r.GetName()) {
+			return failedStep(LeasesNoRelayData, describeLinkWithoutRelayData(l))
+		}
+	}
 	switch counts := report.GetCounts(); {
 	case AsksOnlyIPv4(r):
 		return option82Step(counts.GetIpv4())
@@ -271,6 +288,9 @@ func allowedStep(report *adminv1.RelayReport, r *adminv1.Relay) Step {
 		return step
 	}
 	if p := ProblemOf(r, adminv1.RelayProblem_REFUSED, adminv1.RelayProblem_LIMIT); p != nil {
+		return stepFailedByProblem(report, r, p)
+	}
+	if p := ProblemOf(r, adminv1.RelayProblem_HIDDEN); rehearsalOf(r, p).GetRefusal() != "" {
 		return stepFailedByProblem(report, r, p)
 	}
 	if p := ProblemOf(r, adminv1.RelayProblem_CERTIFICATE); p != nil {

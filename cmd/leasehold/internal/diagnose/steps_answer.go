@@ -15,7 +15,7 @@ func answerStep(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Findi
 	if step, ok := stepFailedByFinding(r, findings, NoQuorum, NodeDown); ok {
 		return step
 	}
-	if p := ProblemOf(r, adminv1.RelayProblem_CUT_OFF, adminv1.RelayProblem_UNANSWERED, adminv1.RelayProblem_EMPTY, adminv1.RelayProblem_HIDDEN,
+	if p := ProblemOf(r, adminv1.RelayProblem_EMPTY, adminv1.RelayProblem_HIDDEN, adminv1.RelayProblem_CUT_OFF, adminv1.RelayProblem_UNANSWERED,
 		adminv1.RelayProblem_UNASKED, adminv1.RelayProblem_UNSENT, adminv1.RelayProblem_SHARED,
 		adminv1.RelayProblem_GONE, adminv1.RelayProblem_DATA_MISSING, adminv1.RelayProblem_BEHIND); p != nil {
 		return stepFailedByProblem(report, r, p)

@@ -241,7 +241,7 @@ func (n *Process) assembleServices(machine *fsm.FSM, registry *prometheus.Regist
 	n.assembleUDP(engine, requestors, overUDP)
 	n.assembleIPv4(engine, requestors, overTCP, overUDP)
 	n.relays = relays.NewService(relays.Config{Node: n.node, Dialer: n.pool, Queries: n.queries, Policy: n.nodePolicy.inForce,
-		DataDir: n.cfg.DataDir, Host: n.env.Host, Log: n.log.With("part", "renewals")})
+		DataDir: n.cfg.DataDir, Host: n.env.Host, IPv4: n.bulk4 != nil, Log: n.log.With("part", "renewals")})
 	adminv1.RegisterRelaysServer(n.rpc, n.relays)
 	n.administration.UseRelays(n.relays.LeasesBehind)
 	adminv1.RegisterSearchServer(n.rpc, search.NewService(n.node, n.administration, n.nodePolicy.store, n.relays.LeasesBehind))

@@ -21,7 +21,6 @@ type Change struct {
 	Prefixes []netip.Prefix // the addresses of the requestor or relay
 	Names    []string
 	Relay    string // the name of the relay, if the change is about one
-	RelayID  []byte
 }
 
 // String returns the change as a line of a diff.
@@ -78,7 +77,7 @@ func entriesOnlyIn(a, b config.Policy, added bool) (out []Change) {
 			if r.RelayID != "" {
 				value += ", relay-id " + r.RelayID
 			}
-			out = append(out, Change{Added: added, What: "relay " + r.Name, Value: value, Prefixes: r.Prefixes(), Relay: r.Name, RelayID: r.RelayIDBytes()})
+			out = append(out, Change{Added: added, What: "relay " + r.Name, Value: value, Prefixes: r.Prefixes(), Relay: r.Name})
 		}
 	}
 	return out
@@ -138,6 +137,8 @@ func ExplainRefusal(r *adminv1.ChangePolicyResponse) string {
 		return "nothing was changed: this would shut out requestors that are in use: " + strings.Join(r.GetShutOut(), ", ") + ". If you want that, use --force"
 	case r.GetNobodyLeft():
 		return "nothing was changed: no relay could ask any more (" + r.GetSummary() + "). Is the file cut short? If you want that, use --force"
+	case len(r.GetLosing()) > 0:
+		return "nothing was changed: " + strings.Join(r.GetLosing(), "; ") + ". If you want that, use --force"
 	case len(r.GetUnrestricted()) > 0:
 		return "nothing was changed: these would lose their restriction, and could ask for everything: " + strings.Join(r.GetUnrestricted(), ", ") +
 			". If you want that, use --force"

@@ -34,17 +34,18 @@ func stateWord(state string) string {
 // page is the content of one page. ?format=json returns it as JSON. Untrusted text must pass through terminal.Text before it is stored
 // here.
 type page struct {
-	Verdict  verdict      `json:"verdict"`
-	Time     time.Time    `json:"time"`
-	Notes    []string     `json:"notes,omitempty"` // lines below the verdict
-	Steps    []step       `json:"steps,omitempty"`
-	Findings []finding    `json:"findings,omitempty"`
-	Cards    []card       `json:"cards,omitempty"`
-	Charts   []chart      `json:"charts,omitempty"`
-	Tables   []*table     `json:"tables,omitempty"`
-	Paths    []clientPath `json:"paths,omitempty"`       // of each client of a customer
-	Path     []card       `json:"path,omitempty"`        // the hops of the first
-	Split    []*table     `json:"more_tables,omitempty"` // a wide one and a narrow one, side by side
+	Verdict   verdict      `json:"verdict"`
+	Time      time.Time    `json:"time"`
+	Notes     []string     `json:"notes,omitempty"` // lines below the verdict
+	Rehearsal *step        `json:"rehearsal,omitempty"`
+	Steps     []step       `json:"steps,omitempty"`
+	Findings  []finding    `json:"findings,omitempty"`
+	Cards     []card       `json:"cards,omitempty"`
+	Charts    []chart      `json:"charts,omitempty"`
+	Tables    []*table     `json:"tables,omitempty"`
+	Paths     []clientPath `json:"paths,omitempty"`       // of each client of a customer
+	Path      []card       `json:"path,omitempty"`        // the hops of the first
+	Split     []*table     `json:"more_tables,omitempty"` // a wide one and a narrow one, side by side
 
 	Clients []clientinfo.Client   `json:"clients,omitempty"` // as `leasehold find --json` prints them
 	History *archive.AnswerObject `json:"history,omitempty"` // as `leasehold history --at TIME --json` prints it

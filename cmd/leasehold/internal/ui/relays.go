@@ -225,6 +225,8 @@ func buildRelayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *
 	if len(x.GetQueries()) == 0 {
 		lead = "Some relays ask only when they start. If this one has asked since " + formatClockTime(time.UnixMilli(report.GetSinceMs())) + ", look for a firewall on port " + diagnose.Port(x) + "."
 	}
+	rehearsal := diagnose.Rehearse(report, x, o.GetFindings())
+	p.Rehearsal = &step{stepState(o, x, rehearsal), rehearsal.Title, safeLines(rehearsal.Evidence)}
 	for _, s := range steps {
 		shown := step{stepState(o, x, s), s.Title, safeLines(cmp.Or(s.Short, s.Evidence))}
 		if s.State == diagnose.Failed {

@@ -21,6 +21,7 @@ type HARelationship struct {
 	unusualSince time.Time // zero while all is normal
 	troubleSince time.Time // the same, but a start of Kea does not reset it
 	aloneSince   time.Time // zero while the partner answers
+	normalSince  time.Time // zero while anything is unusual
 }
 
 // haStatus is one relationship in the answer to status-get.
@@ -110,13 +111,13 @@ func (h *Health) notePairTimes(last *Health, hasFetched bool) {
 		if hasFetched && before.State == "syncing" {
 			before.unusualSince = h.Asked
 		}
-		p.unusualSince, p.aloneSince = cmp.Or(before.unusualSince, h.Asked), time.Time{}
+		p.unusualSince, p.aloneSince, p.normalSince = cmp.Or(before.unusualSince, h.Asked), time.Time{}, time.Time{}
 		switch {
 		case p.State == "syncing": // it sends no heartbeats, so its partner only seems to be away
 		case p.Interrupted:
 			p.aloneSince = cmp.Or(before.aloneSince, h.Asked)
 		case p.isNormal() && h.DisabledBy == "":
-			p.unusualSince, p.troubleSince = time.Time{}, time.Time{}
+			p.unusualSince, p.troubleSince, p.normalSince = time.Time{}, time.Time{}, cmp.Or(before.normalSince, h.Asked)
 		case !before.aloneSince.IsZero() && h.Asked.Sub(before.aloneSince) >= longAbsence:
 			p.unusualSince = h.Asked
 		}
@@ -156,6 +157,8 @@ func (h *Health) ReportPairs(setup *input.Setup) (all []*ingestv1.Relationship) 
 			Partner:     strings.ToValidUTF8(config.Partner, "?"),
 			Interrupted: remote.Interrupted, DisabledBy: h.DisabledBy, SendsNoLeases: setup.NoUpdates && setup.Database == 0 && len(h.Pairs) == 1,
 			PatienceMs: uint64(max(config.MaxResponseDelay+config.HeartbeatDelay, heartbeatsOfRestart*config.HeartbeatDelay, leastPatience).Milliseconds())}
+		r.NormalMs = uint64(h.Asked.Sub(cmp.Or(p.normalSince, h.Asked)).Milliseconds())
+		r.SyncsNoLeases = config.SyncsNoLeases && config.Own != "" && setup.Database == 0 && !r.SendsNoLeases
 		if !p.unusualSince.IsZero() {
 			r.UnusualMs = uint64(max(h.Asked.Sub(p.unusualSince).Milliseconds(), 1))
 		}

@@ -42,6 +42,8 @@ type Pair struct {
 	Own, Partner string // names; empty if Kea has no partner there, or is only a backup
 	IsPrimary    bool
 
+	SyncsNoLeases bool // "sync-leases": false
+
 	HeartbeatDelay, MaxResponseDelay time.Duration
 }
 
@@ -104,6 +106,11 @@ func readPair(r *scan.Reader) (Pair, error) {
 		return time.Duration(ms) * time.Millisecond, err
 	}
 	err := readMembers(r, scan.Members{"this-server-name": textInto(r, &own), "mode": textInto(r, &mode), "peers": func() error { return r.Array(peer) },
+		"sync-leases": func() error {
+			syncs, err := r.Boolean()
+			p.SyncsNoLeases = !syncs
+			return err
+		},
 		"heartbeat-delay": into(&p.HeartbeatDelay, delay), "max-response-delay": into(&p.MaxResponseDelay, delay)})
 	if mode == "passive-backup" || roles[own] == "backup" {
 		return p, err

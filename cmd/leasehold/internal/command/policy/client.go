@@ -92,6 +92,7 @@ type ChangeObject struct {
 	DryRun  bool     `json:"dry_run"`
 	Changes []string `json:"changes"`
 	ShutOut []string `json:"shut_out,omitempty"`
+	Losing  []string `json:"losing,omitempty"`
 	Notes   []string `json:"notes,omitempty"`
 }
 
@@ -99,13 +100,16 @@ type ChangeObject struct {
 func printChange(cmd *cobra.Command, call *cli.AdminCall, r *adminv1.ChangePolicyResponse, dryRun bool) error {
 	w := cmd.OutOrStdout()
 	if call.JSON {
-		return cli.PrintJSON(w, ChangeObject{r.GetVersion(), dryRun, append([]string{}, r.GetChanges()...), r.GetShutOut(), r.GetNotes()})
+		return cli.PrintJSON(w, ChangeObject{r.GetVersion(), dryRun, append([]string{}, r.GetChanges()...), r.GetShutOut(), r.GetLosing(), r.GetNotes()})
 	}
 	for _, line := range r.GetChanges() {
 		terminal.Fprintf(w, "%s\n", line)
 	}
 	for _, who := range r.GetShutOut() {
 		terminal.Fprintf(w, "shuts out %s\n", who)
+	}
+	for _, line := range r.GetLosing() {
+		terminal.Fprintf(w, "%s\n", line)
 	}
 	for _, note := range r.GetNotes() {
 		terminal.Fprintf(w, "note: %s\n", note)

@@ -69,18 +69,20 @@ func applyCommand() *cobra.Command {
 		Use:   "apply FILE",
 		Short: "Replace the cluster's policy by a file",
 		Long: "Replace the cluster's policy by a file, as `leasehold policy get` prints it, and show the difference. The file is refused if\n" +
-			"the policy has changed since the version in it, if it would shut out requestors that are in use, or if it leaves nobody.",
+			"the policy has changed since the version in it, if it would shut out requestors that are in use, if a relay would lose\n" +
+			"leases, or if it leaves nobody. A file without a version, as from git, replaces any version.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p, err := config.LoadPolicyToApply(args[0])
 			if err != nil {
 				return err
 			}
-			version, err := replacePolicy(cmd, &call, p, &adminv1.ChangePolicyRequest{AnyVersion: force, Force: force}, dryRun)
+			hasVersion := p.Version != config.NoVersion
+			version, err := replacePolicy(cmd, &call, p, &adminv1.ChangePolicyRequest{AnyVersion: force || !hasVersion, Force: force}, dryRun)
 			if err != nil {
 				return err
 			}
-			if !dryRun && !call.JSON && version != p.Version {
+			if hasVersion && !dryRun && !call.JSON && version != p.Version {
 				terminal.Fprintf(cmd.OutOrStdout(), "before you change %s again, write \"version: %d\" in it\n", args[0], version)
 			}
 			return nil
@@ -88,7 +90,7 @@ func applyCommand() *cobra.Command {
 	}
 	call.ChangeFlags(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "show the difference and change nothing; fails if the file would be refused")
-	c.Flags().BoolVar(&force, "force", false, "also if the file was made from another version, shuts out requestors in use, or lifts a relay's restriction")
+	c.Flags().BoolVar(&force, "force", false, "also if the file was made from another version, shuts out requestors in use, takes leases from a relay, or lifts a relay's restriction")
 	return c
 }
 

@@ -21,8 +21,9 @@ func Command() *cobra.Command {
 		Short: "Show what each relay asked and got; add or remove a relay",
 		Long: "List the relays of the policy and all other addresses that have asked, those in trouble first: their leases, their last query and\n" +
 			"how it ended, and their subscription. Then come the relay-ids that leases have, and how many leases have no relay data.\n\n" +
-			"With a name, go through the five steps from the DHCP server to that relay, and name the first that fails. Nodes know what they\n" +
-			"have sent, not whether the relay made routes from it.\n\n" +
+			"With a name, rehearse a query of that relay: the exit status is 0 only if it would now get all of its leases. Then go through\n" +
+			"the five steps from the DHCP server to that relay, and name the first that fails. Nodes know what they have sent, not whether\n" +
+			"the relay made routes from it.\n\n" +
 			"This needs no quorum. A node forgets its queries when it restarts. Queries of `leasehold query` and `watch` are marked as\n" +
 			"trials, and raise no warning. A reader does not see the address, client-id or remote-id that a query asked for.",
 		Example: "  leasehold relays\n  leasehold relays bng-7",
@@ -49,7 +50,7 @@ func showAll(cmd *cobra.Command, call *cli.AdminCall) error {
 		return PrintAll(cmd.OutOrStdout(), report, relays)
 	}
 	for _, r := range relays {
-		if err := cli.PrintJSON(cmd.OutOrStdout(), objectOf(r, nil)); err != nil {
+		if err := cli.PrintJSON(cmd.OutOrStdout(), objectOf(r)); err != nil {
 			return err
 		}
 	}
@@ -70,18 +71,24 @@ func showOne(cmd *cobra.Command, call *cli.AdminCall, name string) error {
 	if err != nil {
 		return fmt.Errorf("ask for the findings about sources: %w", err)
 	}
+	var lacking error
 	for _, r := range relays {
-		steps := diagnose.Steps(report, r, overview.GetFindings())
+		steps, rehearsal := diagnose.Steps(report, r, overview.GetFindings()), diagnose.Rehearse(report, r, overview.GetFindings())
 		if call.JSON {
-			err = cli.PrintJSON(cmd.OutOrStdout(), objectOf(r, steps))
+			o := objectOf(r)
+			o.Rehearsal, o.Steps = &rehearsal, steps
+			err = cli.PrintJSON(cmd.OutOrStdout(), o)
 		} else {
-			err = printRelay(cmd.OutOrStdout(), report, r, steps)
+			err = printRelay(cmd.OutOrStdout(), report, r, rehearsal, steps)
 		}
 		if err != nil {
 			return err
 		}
+		if rehearsal.State != diagnose.Passed {
+			lacking = fmt.Errorf("%s may not get all of its leases", r.GetName())
+		}
 	}
-	return nil
+	return lacking
 }
 
 // formatAge formats how long before the report an event happened. ms is the event's time in milliseconds since 1970.

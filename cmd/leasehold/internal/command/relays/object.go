@@ -20,9 +20,10 @@ type Object struct {
 	LeasesIPv4       uint64          `json:"leases_ipv4"`        // the part of Leases that is IPv4
 	Trial            bool            `json:"trial,omitempty"`    // this address has sent only test queries, as from `leasehold query`
 	Sources          []string        `json:"sources,omitempty"`
-	Trouble          []string        `json:"trouble,omitempty"` // ids of findings
-	Queries          []QueryObject   `json:"queries"`           // the newest first
-	Steps            []diagnose.Step `json:"steps,omitempty"`   // only if the command names one relay
+	Trouble          []string        `json:"trouble,omitempty"`   // ids of findings
+	Queries          []QueryObject   `json:"queries"`             // the newest first
+	Steps            []diagnose.Step `json:"steps,omitempty"`     // only if the command names one relay
+	Rehearsal        *diagnose.Step  `json:"rehearsal,omitempty"` // likewise
 }
 
 // QueryObject is a query of a relay, with its repeats.
@@ -47,10 +48,10 @@ type QueryObject struct {
 	IPv4     bool   `json:"ipv4,omitempty"`
 }
 
-func objectOf(r *adminv1.Relay, steps []diagnose.Step) Object {
+func objectOf(r *adminv1.Relay) Object {
 	o := Object{
 		Name: r.GetName(), Addresses: r.GetAddresses(), RelayID: binding.FormatDUID(r.GetRelayId()), Configured: r.GetConfigured(), Stranger: r.GetStranger(),
-		Leases: r.GetLeases(), WithoutRelayData: r.GetWithoutRelayData(), Sources: r.GetSources(), Queries: []QueryObject{}, Steps: steps,
+		Leases: r.GetLeases(), WithoutRelayData: r.GetWithoutRelayData(), Sources: r.GetSources(), Queries: []QueryObject{},
 		LeasesIPv4: r.GetLeasesIpv4(), Trial: r.GetTrial(),
 	}
 	for _, p := range r.GetProblems() {

@@ -129,7 +129,12 @@ func printRelayIDs(w io.Writer, c *adminv1.LeaseCounts, title string) error {
 	return err
 }
 
-func printRelay(w io.Writer, report *adminv1.RelayReport, r *adminv1.Relay, steps []diagnose.Step) error {
+func printRelay(w io.Writer, report *adminv1.RelayReport, r *adminv1.Relay, rehearsal diagnose.Step, steps []diagnose.Step) error {
+	terminal.Fprintf(w, "%s.\n", rehearsal.Title)
+	for line := range strings.Lines(rehearsal.Evidence) {
+		terminal.Fprintf(w, "  %s\n", strings.TrimSpace(line))
+	}
+	fmt.Fprintln(w)
 	cause := slices.IndexFunc(steps, func(s diagnose.Step) bool { return s.State == diagnose.Failed })
 	if cause >= 0 {
 		terminal.Fprintf(w, "%s: step %d fails [%s]\n", r.GetName(), cause+1, cmp.Or(steps[cause].Finding, steps[cause].ID))

@@ -27,6 +27,7 @@ type agentObject struct {
 	Host           string  `json:"host,omitempty"`
 	MaintenanceMS  int64   `json:"maintenance_ms,omitempty"` // since 1970
 	PairState      string  `json:"pair_state,omitempty"`
+	Version        string  `json:"version,omitempty"`
 }
 
 func agentsJSON(s *adminv1.Source) []agentObject {
@@ -35,7 +36,7 @@ func agentsJSON(s *adminv1.Source) []agentObject {
 		out = append(out, agentObject{Instance: a.GetInstance(), Connected: a.GetConnected(), ReportAgeMS: a.GetReportAgeMs(), LagMS: a.GetLagMs(),
 			ChangeAgeMS: a.ChangeAgeMs, ResyncAgeMS: a.ResyncAgeMs, RefusedChanges: a.GetRefusedChanges(),
 			RefusedRecords: a.GetRefusedRecords(), AgentSkewMS: a.GetAgentSkewMs(), ServerSkewMS: a.ServerSkewMs, Trouble: a.GetTrouble(),
-			Host: a.GetHost(), MaintenanceMS: a.GetMaintenanceMs(), PairState: a.GetPairState()})
+			Host: a.GetHost(), MaintenanceMS: a.GetMaintenanceMs(), PairState: a.GetPairState(), Version: a.GetVersion()})
 	}
 	return out
 }
@@ -53,7 +54,7 @@ func printAgents(w io.Writer, r *adminv1.SourcesResponse) error {
 				state = "not known"
 			}
 			if unknown || a.GetMaintenanceMs() != 0 && !a.GetConnected() { // there is no report from this agent
-				rows = append(rows, []string{s.GetName(), a.GetInstance(), state, "-", "-", "-", "-", "-", "-", "-", "-"})
+				rows = append(rows, []string{s.GetName(), a.GetInstance(), state, "-", "-", "-", "-", "-", "-", "-", "-", "-"})
 				continue
 			}
 			if mayStillReconnect(a, r.GetLeadingMs()) {
@@ -64,12 +65,12 @@ func printAgents(w io.Writer, r *adminv1.SourcesResponse) error {
 				pair, paired = a.GetPairState(), true
 			}
 			rows = append(rows, []string{s.GetName(), a.GetInstance(), state, formatDuration(a.GetLagMs()), formatEventAge(a.ChangeAgeMs, a), formatEventAge(a.ResyncAgeMs, a),
-				fmt.Sprintf("%d+%d", a.GetRefusedChanges(), a.GetRefusedRecords()), formatSkew(&a.AgentSkewMs), formatSkew(a.ServerSkewMs), pair, orDash(a.GetTrouble())})
+				fmt.Sprintf("%d+%d", a.GetRefusedChanges(), a.GetRefusedRecords()), formatSkew(&a.AgentSkewMs), formatSkew(a.ServerSkewMs), orDash(a.GetVersion()), pair, orDash(a.GetTrouble())})
 		}
 	}
 	if len(rows) > 0 {
 		fmt.Fprintln(w)
-		head := []string{"SOURCE", "AGENT", "STATE", "LAG", "LAST CHANGE", "LAST RESYNC", "REFUSED", "SKEW", "SERVER SKEW", "PAIR", "TROUBLE"}
+		head := []string{"SOURCE", "AGENT", "STATE", "LAG", "LAST CHANGE", "LAST RESYNC", "REFUSED", "SKEW", "SERVER SKEW", "VERSION", "PAIR", "TROUBLE"}
 		if at := slices.Index(head, "PAIR"); !paired {
 			head = slices.Delete(head, at, at+1)
 			for i, row := range rows {

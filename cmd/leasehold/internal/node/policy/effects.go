@@ -27,6 +27,7 @@ func addEffects(out *adminv1.ChangePolicyResponse, old, next config.Policy, chan
 	}
 	notes := notesOnCoveredRelays(next, changes, clusterOnly)
 	nodesOf := map[string][]string{} // by note
+	rehearsed := map[string]bool{}   // by the content of a file
 	for _, f := range files {
 		if f.GetError() != "" {
 			notes = append(notes, fmt.Sprintf("%s does not answer. It obeys before it is ready again; its file and its requestors were not compared", f.GetNode()))
@@ -49,7 +50,10 @@ func addEffects(out *adminv1.ChangePolicyResponse, old, next config.Policy, chan
 				nodesOf[note] = append(nodesOf[note], f.GetNode())
 			}
 		}
-		u.compare(was, withFile, changes, f)
+		if u.compare(was, withFile, changes, f); !rehearsed[string(f.GetPolicy())] {
+			rehearsed[string(f.GetPolicy())] = true
+			u.rehearse(Rules{policydoc.Merge(old, file), was}, Rules{policydoc.Merge(next, file), withFile})
+		}
 	}
 	for note, nodes := range nodesOf {
 		notes = append(notes, fmt.Sprintf("the file of %s %s", strings.Join(nodes, ", "), note))
@@ -57,7 +61,7 @@ func addEffects(out *adminv1.ChangePolicyResponse, old, next config.Policy, chan
 	list := func(lines []string) []string {
 		return policydoc.Shorten(slices.Compact(slices.Sorted(slices.Values(lines))), policydoc.MaxNotes)
 	}
-	out.ShutOut, out.Notes = list(u.shutOut), append(list(u.notes), list(notes)...)
+	out.ShutOut, out.Losing, out.Notes = list(u.shutOut), list(u.losing), append(list(u.notes), list(notes)...)
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -23,13 +24,27 @@ const compareTimeout = 10 * time.Second
 
 // Leases counts the cluster's leases by what a policy can say about them.
 type Leases interface {
-	// Behind returns how many leases came through a relay at an address in the prefix for which refused is true. Leases with the
-	// relay's id, which may be empty, count for the prefix's first address.
-	Behind(prefix netip.Prefix, relayID []byte, refused func(netip.Addr) bool) uint64
+	// Losses returns the relays of the old policy that would get fewer of their leases under the next.
+	Losses(old, next Rules) []Loss
+	// Behind returns how many leases came through a relay at an address in the prefix for which refused is true.
+	Behind(prefix netip.Prefix, refused func(netip.Addr) bool) uint64
 	// Hidden counts the leases that a requestor sees under the restriction old, but not under next. A nil restriction allows everything. own is
 	// how many of these leases came through the requestor, or are on links that it has asked for. links lists the links of the hidden leases,
 	// those with its own leases first.
 	Hidden(who *adminv1.AnsweredRequestor, old, next *leasequery.Restriction) (all, own uint64, links []string)
+}
+
+// Rules is a policy as one node enforces it.
+type Rules struct {
+	config.Policy
+	Requestors *leasequery.Policy
+}
+
+// Loss says how many more of its leases a relay would lack in one family.
+type Loss struct {
+	Relay     string
+	Leases    uint64
+	Rehearsal *adminv1.Rehearsal // under the next policy
 }
 
 // usage collects what the requestors that are in use would lose by a change of the policy.
@@ -38,7 +53,22 @@ type usage struct {
 	mayMissRequestors bool          // true if the nodes may not remember all requestors in use
 	until             time.Time     // when to stop counting leases
 
-	shutOut, notes []string
+	shutOut, losing, notes []string
+}
+
+// rehearse adds the relays that would lose leases. It needs no memory of queries: many relays ask only when they start.
+func (u *usage) rehearse(old, next Rules) {
+	if len(old.Relays) == 0 {
+		return
+	}
+	if u.leases() == nil {
+		u.notes = append(u.notes, "the leases were not counted, so relays may lose some")
+		return
+	}
+	for _, l := range u.leases().Losses(old, next) {
+		r := l.Rehearsal
+		u.losing = append(u.losing, fmt.Sprintf("%s would lose %d of its %s: %s", l.Relay, l.Leases, diagnose.LeasesOfFamily(r.GetLeases(), r.GetIpv4()), diagnose.WhyMissing(r)))
+	}
 }
 
 // mayMissRequestors reports whether the nodes' lists of answered requestors may be incomplete. That is the case if a node does not answer, or
@@ -101,16 +131,15 @@ func shutsOut(was, next *leasequery.Policy, a netip.Addr) bool {
 	return before && !after
 }
 
-// compareByLeases adds to u.shutOut the relays that the change would refuse, and through which leases came. Such a relay counts as in use even
-// if no node remembers a query from it, because many relays ask only when they start.
+// compareByLeases adds to u.shutOut the addresses of stanzas that the change would refuse, and through which leases came.
 func (u *usage) compareByLeases(was, next *leasequery.Policy, changes []policydoc.Change) {
 	refused := func(a netip.Addr) bool { return shutsOut(was, next, a) }
 	for _, c := range changes {
 		for _, p := range c.Prefixes {
-			if c.Added || u.leases() == nil {
+			if c.Added || c.Relay != "" || u.leases() == nil {
 				break
 			}
-			if n := u.leases().Behind(p, c.RelayID, refused); n > 0 {
+			if n := u.leases().Behind(p, refused); n > 0 {
 				u.shutOut = append(u.shutOut, fmt.Sprintf("%s (%s), the relay of %s", config.FormatPrefix(p), c.What, binding.FormatCount(n, "lease", "leases")))
 			} else if refused(p.Addr()) {
 				u.notes = append(u.notes, "a node is away, or does not remember all of the past: "+c.What+" may be in use")

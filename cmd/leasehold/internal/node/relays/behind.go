@@ -15,16 +15,12 @@ import (
 )
 
 // LeasesBehind is an admin.FindRelayLeases. It finds the leases that ListRelays counts for a name, so that no list can differ from the count.
-//
-// It takes a census of its own: an older one would lack the paths that are new in the view.
 func (s *Service) LeasesBehind(ctx context.Context, view *store.View, name string) (*admin.RelayLeases, error) {
 	roster, records := s.currentRoster(), s.fetchRecords(ctx, false, listTimeout)
 	if name == "" || len(joinRelays(roster, records, nil, time.Now()).named(name)) == 0 {
 		return nil, status.Errorf(codes.NotFound, "no relay of the policy has the name %.80q, and no node remembers a query of one: `leasehold relays` lists all", name)
 	}
-	count := newRenewalCount(view, nil)
-	count.hurries = true // somebody waits, and no older census will do
-	c := countFamilies(ctx, count)
+	c := s.counter.getAtOnce(ctx, view)
 	if c == nil {
 		return nil, status.FromContextError(ctx.Err()).Err()
 	}

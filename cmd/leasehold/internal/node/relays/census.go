@@ -34,6 +34,9 @@ type relayPath struct {
 
 	unrenewed uint64 // leases with less than a quarter of their lifetime left
 
+	chain   binding.Chain // of one of its leases, for rehearsals
+	options []byte        // the same, for an IPv4 lease
+
 	group *renewals.Group // may be nil
 }
 
@@ -46,6 +49,7 @@ type pathAddress struct {
 type linkCount struct {
 	leases, withoutRelayData uint64
 	pooled                   uint64 // the leases that are inside the link's address pools
+	relayDataAges
 }
 
 type poolCount struct {
@@ -59,6 +63,8 @@ type census struct {
 	at                   time.Time
 	took                 time.Duration // without its rests
 	table                *link.Links
+	isIPv4               bool
+	sourceNames          map[uint16]string
 
 	leases, withoutRelayID uint64
 	sources                map[string]uint64
@@ -72,12 +78,13 @@ type census struct {
 	falls                  []fall
 
 	pathIndex pathIndex
+	unshared  unsharedCount
 
 	// Only the IPv6 census has these fields.
 	ipv4    *census                              // the IPv4 census of the same view
 	shared  map[sharedNetwork]*adminv1.PoolCount // the pool use of IPv4 shared networks
 	fullest []*adminv1.PoolCount                 // the use of the fullest pools, at most maxFullest entries
-	staleAt binding.Time                         // the cluster time at which a renewal becomes late, even if no lease changes
+	staleAt binding.Time                         // the cluster time at which the counts are out of date, even if no lease changes
 }
 
 // walker builds a census. It allocates only when it sees a link, source, pool or path for the first time.
@@ -100,6 +107,9 @@ func takeCensus(ctx context.Context, view *store.View, tracker *renewals.Tracker
 		return nil
 	}
 	c.staleAt = tracker.FinishCount(view.Clock(), r.clients, r)
+	if c.unshared.hasAny || c.ipv4.unshared.hasAny { // neither a look nor a partner's copy of a lease counts as a change
+		c.staleAt = min(c.staleAt, view.Clock()+sharingTime/3)
+	}
 	c.countSharedNetworks()
 	c.findFullest()
 	c.took = time.Since(c.at) - r.rested
@@ -135,7 +145,7 @@ func countFamilies(ctx context.Context, r *renewalCount) *census {
 func countFamily(ctx context.Context, r *renewalCount, family binding.Family) *census {
 	view := r.view
 	c := &census{
-		change: view.Change(), linksChanged: view.LinksChanged(), at: time.Now(), table: view.Links(),
+		change: view.Change(), linksChanged: view.LinksChanged(), at: time.Now(), table: view.Links(), isIPv4: family == binding.IPv4, sourceNames: map[uint16]string{},
 		sources: map[string]uint64{}, withoutRelayData: map[string]uint64{}, links: map[binding.LinkID]*linkCount{},
 		pools: map[netip.Prefix]*poolCount{}, known: map[string]int{}, byRelayID: map[string][]int{},
 	}
@@ -151,7 +161,7 @@ func countFamily(ctx context.Context, r *renewalCount, family binding.Family) *c
 	}
 	for number, n := range w.sources {
 		if name := view.SourceName(uint16(number)); n > 0 {
-			c.sources[name] = n
+			c.sources[name], c.sourceNames[uint16(number)] = n, name
 			if w.sourcesWithoutRelayData[number] > 0 {
 				c.withoutRelayData[name] = w.sourcesWithoutRelayData[number]
 			}
@@ -235,12 +245,17 @@ func (w *walker) count(id binding.LinkID, e *binding.Entry) *renewals.Group {
 	if a := e.Prefix.Addr(); a.Is4() && slices.ContainsFunc(w.table.Pools(id), func(p netip.Prefix) bool { return p.Contains(a) }) {
 		on.pooled++
 	}
+	if e.IsUnshared {
+		w.unshared.count(w.view, w.census, id, e)
+	}
 	relayID4, relayed := readRelayData(e)
 	if !relayed {
 		on.withoutRelayData++
+		on.noteWithout(e)
 		w.sourcesWithoutRelayData[e.Source]++
 		return w.groupWithoutRelay(id, e.Source)
 	}
+	on.newestWith = max(on.newestWith, e.LastTransaction)
 	return w.countOnPath(id, e, relayID4)
 }
 
@@ -257,9 +272,13 @@ func readRelayData(e *binding.Entry) (relayID4 []byte, relayed bool) {
 func appendPathKey(dst []byte, id binding.LinkID, e *binding.Entry, relayID4 []byte) (key []byte, hasRelayID bool) {
 	sender := e.Chain.Sender().As16()
 	key = append(binary.BigEndian.AppendUint64(dst, uint64(id)<<16|uint64(e.Source)), sender[:]...)
+	var inner netip.Addr // the relay from which the level before has got the message
 	for level := range e.Chain.Levels {
+		if inner.IsGlobalUnicast() { // a lightweight relay has its client's link-local address (RFC 6221)
+			key = inner.AppendTo(key)
+		}
 		a := level.Link.As16()
-		key = append(key, a[:]...)
+		key, inner = append(key, a[:]...), level.Peer
 	}
 	bare := len(key)
 	for relayID := range e.Chain.RelayIDs {
@@ -315,7 +334,10 @@ func (w *walker) countOnPath(id binding.LinkID, e *binding.Entry, relayID4 []byt
 func (w *walker) addPath(id binding.LinkID, e *binding.Entry) int {
 	i := len(w.paths)
 	w.known[string(w.key)] = i
-	w.paths = append(w.paths, relayPath{link: id, source: w.view.SourceName(e.Source)})
+	w.paths = append(w.paths, relayPath{link: id, source: w.view.SourceName(e.Source), chain: bytes.Clone(e.Chain)})
+	if w.isIPv4 {
+		w.paths[i].options = bytes.Clone(e.Options)
+	}
 	seen := func(a netip.Addr) {
 		if !a.IsUnspecified() {
 			w.byAddress, w.paths[i].relays = append(w.byAddress, pathAddress{a, i}), append(w.paths[i].relays, a)

@@ -1,7 +1,6 @@
 package relays
 
 import (
-	"net/netip"
 	"slices"
 	"time"
 
@@ -45,8 +44,8 @@ func (j *joinedRelays) compareAnswers(x *relay) {
 			continue
 		}
 		x.Entry, answer.HiddenOptions = policydoc.StanzaName(config.Requestor{Name: stanza.Name, Prefixes: stanza.Prefixes, Names: stanza.Names}), hiddenOptions(stanza, i == 1)
-		if c := j.census.ofFamily(i == 1); c != nil && succeeded(answer.GetQuery()) {
-			j.compareLeases(x, f, c, stanza, answer)
+		if answer.Missing = f.missing; f.missing == 0 && j.census != nil && succeeded(answer.GetQuery()) {
+			j.findUnasked(x, f, j.census.ofFamily(i == 1), answer)
 		}
 	}
 	x.Quiet = len(x.Answers) > 0 && !x.families[0].subscribed && j.now.Sub(time.UnixMilli(diagnose.OwnQueries(x.Queries)[0].GetLastMs())) > quietAfter
@@ -97,46 +96,33 @@ func hiddenOptions(stanza *leasequery.Requestor, ipv4 bool) (codes []uint32) {
 	return codes
 }
 
-// compareLeases finds the relay's leases that its stanza hides, and those that its queries do not select.
-func (j *joinedRelays) compareLeases(x *relay, f *family, c *census, stanza *leasequery.Requestor, answer *adminv1.RelayAnswer) {
-	var hidden, unasked []int
-	uncertain := false
-	if stanza.Restricted != nil {
-		from, _ := netip.ParseAddr(answer.GetQuery().GetFrom()) // a node wrote it
-		v := c.visibleOn(slices.Values(x.links), stanza.Restricted, from)
-		for i := range v.paths {
-			v.links[c.paths[i].link] = v.links[c.paths[i].link] || f.byLinks // the other leases on that link belong to another relay
-		}
-		hidden = c.pathsOutside(f.paths, v)
-	}
-	if queries := j.currentQueries(x, f); len(queries) > 0 {
-		unasked = c.pathsOutside(f.paths, c.selectedBy(queries))
-		if len(unasked)+len(hidden) == 0 && f.asksAgain() {
-			unasked, uncertain = c.pathsOutside(f.paths, c.selectedBy(f.round)), true
-		}
-		if q := queries[0]; q.GetType() == diagnose.ByLink { // a link may be newer than its queries
-			unasked = slices.DeleteFunc(unasked, func(i int) bool { return int64(c.paths[i].oldest) > q.GetLastMs() })
-		}
-	}
-	kind, missing := adminv1.RelayProblem_HIDDEN, hidden
-	if len(hidden) == 0 {
-		kind, missing = adminv1.RelayProblem_UNASKED, unasked
-	}
-	answer.Missing = c.leasesOn(missing)
-	outdatedOrEmpty := !j.isUpToDate(answer.GetQuery()) || diagnose.ProblemOf(x.Relay, adminv1.RelayProblem_EMPTY) != nil
-	if len(missing) == 0 || kind == adminv1.RelayProblem_UNASKED && outdatedOrEmpty {
+// findUnasked finds the relay's leases that its queries do not select.
+func (j *joinedRelays) findUnasked(x *relay, f *family, c *census, answer *adminv1.RelayAnswer) {
+	queries, q := j.currentQueries(x, f), answer.GetQuery()
+	if len(queries) == 0 {
 		return
 	}
-	p := &adminv1.RelayProblem{Kind: kind, SinceMs: answer.GetQuery().GetLastMs(), Query: answer.GetQuery(), Leases: answer.GetMissing(), Uncertain: uncertain}
-	if p.GetQuery().GetType() == diagnose.ByLink { // it may still be asking for its other links
-		p.SinceMs = p.GetQuery().GetLastMs() + roundGap.Milliseconds()
+	unasked, uncertain := c.pathsOutside(f.paths, c.selectedBy(queries)), false
+	if len(unasked) == 0 && f.asksAgain() {
+		unasked, uncertain = c.pathsOutside(f.paths, c.selectedBy(f.round)), true
 	}
-	for _, i := range firstN(missing, maxListed) {
-		if prefixes := c.table.Prefixes(c.paths[i].link); len(prefixes) > 0 && !slices.Contains(p.GetNames(), prefixes[0].String()) {
-			p.Names = append(p.Names, prefixes[0].String())
+	if newest := queries[0]; newest.GetType() == diagnose.ByLink { // a link may be newer than its queries
+		unasked = slices.DeleteFunc(unasked, func(i int) bool { return int64(c.paths[i].oldest) > newest.GetLastMs() })
+	}
+	answer.Missing = c.leasesOn(unasked)
+	if len(unasked) == 0 || !j.isUpToDate(q) || diagnose.ProblemOf(x.Relay, adminv1.RelayProblem_EMPTY) != nil {
+		return
+	}
+	p := &adminv1.RelayProblem{Kind: adminv1.RelayProblem_UNASKED, SinceMs: q.GetLastMs(), Query: q, Leases: answer.GetMissing(), Uncertain: uncertain}
+	if q.GetType() == diagnose.ByLink { // it may still be asking for its other links
+		p.SinceMs += roundGap.Milliseconds()
+	}
+	for _, i := range firstN(unasked, maxListed) {
+		if name := c.nameOfLink(c.paths[i].link); !slices.Contains(p.GetNames(), name) {
+			p.Names = append(p.Names, name)
 		}
 	}
-	if kind == adminv1.RelayProblem_HIDDEN || p.GetQuery().GetType() != diagnose.ByLink || p.GetSinceMs() <= j.now.UnixMilli() {
+	if q.GetType() != diagnose.ByLink || p.GetSinceMs() <= j.now.UnixMilli() {
 		x.Problems = append(x.Problems, p)
 	}
 }
@@ -154,7 +140,7 @@ func (j *joinedRelays) isUpToDate(q *adminv1.RelayQuery) bool {
 }
 
 // pathsOutside returns the paths that are not in v.
-func (c *census) pathsOutside(paths []int, v visibility) []int {
+func (c *census) pathsOutside(paths []int, v selection) []int {
 	return slices.DeleteFunc(slices.Clone(paths), func(i int) bool { return v.has(c.paths[i].link, i) })
 }
 

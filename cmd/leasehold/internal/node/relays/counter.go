@@ -79,6 +79,20 @@ func (c *counter) run(ctx context.Context, ready <-chan struct{}) {
 	}
 }
 
+// getAtOnce returns the leases of a view, without pools and renewals; nil if ctx ends first. It is for a caller who waits, and for whom no
+// older census will do.
+func (c *counter) getAtOnce(ctx context.Context, view *store.View) *census {
+	c.mu.Lock()
+	have := c.newest
+	c.mu.Unlock()
+	if have != nil && have.change == view.Change() && have.linksChanged == view.LinksChanged() {
+		return have
+	}
+	count := newRenewalCount(view, nil)
+	count.hurries = true
+	return countFamilies(ctx, count)
+}
+
 // get returns a census that is recent enough. If fresh is set, the census must show the leases as they are now. If no such census is ready
 // within timeout, get returns an older census, or nil if there is none.
 func (c *counter) get(ctx context.Context, fresh bool, timeout time.Duration) *census {
@@ -211,6 +225,9 @@ func (c *census) summary(owners map[string]string, similarTo []byte, now time.Ti
 		if now.Before(f.until) {
 			out.Falls = append(out.Falls, &adminv1.LeaseFall{Source: f.source, RelayId: []byte(f.relayID), Relay: owners[f.relayID], Before: f.before, Now: f.now})
 		}
+	}
+	if !c.isIPv4 {
+		out.Unshared = firstN(append(c.unshared.list(), c.ipv4.unshared.list()...), maxFullest)
 	}
 	if four := c.ipv4.summary(owners, similarTo, now); four.GetLeases() > 0 || len(four.GetFalls()) > 0 {
 		out.Ipv4, out.Falls, four.Falls = four, append(out.Falls, four.Falls...), nil

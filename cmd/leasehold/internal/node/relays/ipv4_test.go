@@ -70,7 +70,7 @@ func TestRelaysThatAskForIPv4(t *testing.T) {
 		for i := range tc.outcomes {
 			asked.Queries = append(asked.Queries, queryOf(&tc.outcomes[i]))
 		}
-		j := joinRelays(newRoster(config.Policy{Relays: []config.Relay{{Name: "cmts", Addresses: []string{asked.Address}}}}, &leasequery.Policy{}), queryRecords{requestors: []*adminv1.Requestor{asked}}, c, now)
+		j := joinRelays(newRoster(config.Policy{Relays: []config.Relay{{Name: "cmts", Addresses: []string{asked.Address}}}}, &leasequery.Policy{}, true), queryRecords{requestors: []*adminv1.Requestor{asked}}, c, now)
 		report, relay := j.report(), j.list("cmts")[0]
 		var ids []string
 		for _, f := range diagnose.Find(&adminv1.Overview{Relays: report}) {
@@ -97,7 +97,7 @@ func TestRelaysThatAskForIPv4(t *testing.T) {
 func TestQueriesOfALostNodeAreNotMissed(t *testing.T) {
 	now, c := time.Now(), onlyIPv4(t)
 	ago := func(minutes time.Duration) int64 { return now.Add(-minutes * time.Minute).UnixMilli() }
-	r := newRoster(config.Policy{Relays: []config.Relay{{Name: "bng", Addresses: []string{"3fff::1"}, RelayID: "62:6e:67"}, {Name: "other", Addresses: []string{"192.0.2.1"}}}}, &leasequery.Policy{})
+	r := newRoster(config.Policy{Relays: []config.Relay{{Name: "bng", Addresses: []string{"3fff::1"}, RelayID: "62:6e:67"}, {Name: "other", Addresses: []string{"192.0.2.1"}}}}, &leasequery.Policy{}, true)
 	for _, tc := range []struct {
 		since, asked int64
 		want         uint64
@@ -135,7 +135,7 @@ func TestLeasesOfRelaysThatHaveNotAsked(t *testing.T) {
 			m.requestors = []*adminv1.Requestor{{Address: tc.asker, Allowed: true, Queries: []*adminv1.RelayQuery{{Kind: adminv1.RelayQuery_UDP}}}}
 		}
 		var got []string
-		for _, x := range joinRelays(newRoster(config.Policy{Relays: tc.policy}, &leasequery.Policy{}), m, c, time.Now()).list(tc.search) {
+		for _, x := range joinRelays(newRoster(config.Policy{Relays: tc.policy}, &leasequery.Policy{}, true), m, c, time.Now()).list(tc.search) {
 			got = append(got, fmt.Sprint(x.GetName(), " ", x.GetLeases()))
 		}
 		if strings.Join(got, ", ") != tc.want {

@@ -25,6 +25,7 @@ type relay struct {
 	prefixes []netip.Prefix
 	links    []binding.LinkID // the links of its leases
 
+	entry     *config.Relay         // its own entry in the policy, or nil
 	group     *config.Relay         // the policy entry that allows this relay as part of a group of addresses (see IsGroup), or nil
 	certified *adminv1.Requestor    // the node's record that has the relay's newest certificate, or nil
 	noRoute   []*adminv1.RelayQuery // for each node that has lost its route to the relay, the relay's last query at that node
@@ -45,6 +46,8 @@ type joinedRelays struct {
 	askers  map[selector][]*relay      // for each selector, the relays that used it in their newest round of queries
 	byLink  map[netip.Prefix]string    // see relaysByLink
 
+	hasAsked map[netip.Addr]bool // the members of groups
+
 	anyAsked bool // whether a relay has asked, from an address in an entry of the policy
 	declined declinedPools
 	claimed  *claims // the leases of all relays that are no group; see onlyAllows
@@ -52,7 +55,7 @@ type joinedRelays struct {
 
 func joinRelays(r *roster, m queryRecords, c *census, now time.Time) *joinedRelays {
 	j := &joinedRelays{roster: r, records: m, census: c, now: now, known: map[*config.Relay]*relay{}, owners: maps.Clone(r.owners),
-		members: map[*config.Relay][]*relay{}, askers: map[selector][]*relay{}}
+		members: map[*config.Relay][]*relay{}, askers: map[selector][]*relay{}, hasAsked: map[netip.Addr]bool{}}
 	others := map[netip.Addr]*relay{}
 	for _, requestor := range m.requestors {
 		a, err := netip.ParseAddr(requestor.GetAddress())
@@ -90,14 +93,16 @@ func joinRelays(r *roster, m queryRecords, c *census, now time.Time) *joinedRela
 		markTrials(x.Queries)
 		x.Trial = !x.Configured && !diagnose.AskedItself(x.Queries)
 		if !x.Trial && x.group != nil {
-			j.members[x.group] = append(j.members[x.group], x)
+			j.members[x.group], j.hasAsked[x.prefixes[0].Addr()] = append(j.members[x.group], x), true
 		}
 		j.anyAsked = j.anyAsked || x.Configured || !x.Trial && x.group != nil
 		j.classifyQueries(x)
 	}
 	for _, x := range j.seen {
 		j.matchLeases(x)
-		x.Problems = j.findProblems(x)
+		if x.Problems = j.findProblems(x); !x.Stranger {
+			j.rehearse(x)
+		}
 		j.compareAnswers(x)
 		if id := string(x.RelayId); id != "" && !x.Stranger && j.owners[id] == "" && diagnose.AskedItself(x.Queries) {
 			j.owners[id] = x.Name
@@ -119,7 +124,18 @@ func (r *roster) unnamedRelay(a netip.Addr) *relay {
 }
 
 func configuredRelay(r *config.Relay) *relay {
-	return &relay{Relay: &adminv1.Relay{Name: r.Name, Addresses: r.Addresses, RelayId: r.RelayIDBytes(), Configured: true}, prefixes: r.Prefixes()}
+	return &relay{Relay: &adminv1.Relay{Name: r.Name, Addresses: r.Addresses, RelayId: r.RelayIDBytes(), Configured: true}, prefixes: r.Prefixes(), entry: r}
+}
+
+func (x *relay) isGroup() bool { return x.entry != nil && x.entry.IsGroup() }
+
+func (x *relay) policyRelayID() []byte { return cmp.Or(x.entry, &config.Relay{}).RelayIDBytes() }
+
+func (x *relay) askingPrefixes() []netip.Prefix {
+	if x.isGroup() {
+		return x.entry.Prefixes()
+	}
+	return x.prefixes
 }
 
 // markTrials handles an address from which only trials came, which are test queries that a person has sent. It marks that address's
@@ -173,23 +189,36 @@ func (j *joinedRelays) unaskedRelay(entry *config.Relay) *relay {
 	return x
 }
 
+func (j *joinedRelays) rehearsedRelay(entry *config.Relay) *relay {
+	x := j.unaskedRelay(entry)
+	j.rehearse(x)
+	return x
+}
+
 // report returns what is known about all relays together.
 func (j *joinedRelays) report() *adminv1.RelayReport {
 	out := &adminv1.RelayReport{
 		NowMs: j.now.UnixMilli(), SinceMs: j.records.since, Nodes: j.records.nodes, NobodyAllowed: j.roster.nobodyAllowed,
 	}
+	all := slices.Clone(j.seen)
 	for i := range j.roster.relays {
-		if j.onlyAllows(&j.roster.relays[i]) {
+		entry := &j.roster.relays[i]
+		if j.known[entry] == nil && j.census != nil {
+			if x := j.rehearsedRelay(entry); len(x.Problems) > 0 {
+				all = append(all, x)
+			}
+		}
+		if j.onlyAllows(entry) {
 			continue
 		}
 		out.Relays++
-		if x := j.known[&j.roster.relays[i]]; x == nil || !diagnose.AskedItself(x.Queries) {
+		if x := j.known[entry]; x == nil || !diagnose.AskedItself(x.Queries) {
 			out.NeverAsked++
-			out.NeverAskedNames = firstN(append(out.NeverAskedNames, j.roster.relays[i].Name), maxListed)
+			out.NeverAskedNames = firstN(append(out.NeverAskedNames, entry.Name), maxListed)
 		}
 	}
 	listed := map[adminv1.RelayProblem_Kind]int{}
-	byLeases := slices.SortedStableFunc(slices.Values(j.seen), func(a, b *relay) int { return cmp.Compare(b.Leases, a.Leases) })
+	byLeases := slices.SortedStableFunc(slices.Values(all), func(a, b *relay) int { return cmp.Compare(b.Leases, a.Leases) })
 	for _, x := range byLeases { // if many relays have the same problem, those with most customers are listed
 		if x.Stranger {
 			out.Strangers++
@@ -214,7 +243,8 @@ func (j *joinedRelays) report() *adminv1.RelayReport {
 		}
 		var problems []*adminv1.RelayProblem
 		for _, p := range x.Problems {
-			if (!p.GetQuery().GetTrial() || x.Stranger) && listed[p.GetKind()] < maxListed {
+			isOfTrial := p.GetQuery().GetTrial() || x.Trial
+			if (!isOfTrial || x.Stranger) && listed[p.GetKind()] < maxListed {
 				listed[p.GetKind()]++
 				problems = append(problems, p)
 			}
@@ -223,12 +253,13 @@ func (j *joinedRelays) report() *adminv1.RelayReport {
 			out.Troubled = append(out.Troubled, &adminv1.Relay{
 				Name: x.Name, Addresses: firstN(x.Addresses, maxListed), RelayId: x.RelayId, Configured: x.Configured, Stranger: x.Stranger,
 				Leases: x.Leases, MatchedBy: x.MatchedBy, Sources: x.Sources, WithoutRelayData: x.WithoutRelayData, Problems: problems,
-				LeasesIpv4: x.LeasesIpv4, Entry: x.Entry,
+				LeasesIpv4: x.LeasesIpv4, Entry: x.Entry, Rehearsals: x.Rehearsals,
 			})
 		}
 	}
 	slices.SortStableFunc(out.Answers, func(a, b *adminv1.Relay) int { return cmp.Compare(b.Queries[0].GetLastMs(), a.Queries[0].GetLastMs()) })
 	out.Answers, out.UnaskedLeases = firstN(out.Answers, maxListed), j.countUnasked()
+	out.LinksWithoutRelayData = j.findLinksWithoutRelayData()
 	if out.Counts = j.census.summary(j.owners, nil, j.now); out.Counts != nil {
 		out.Counts.LinkPools = j.declined.addTo(out.Counts.GetLinkPools())
 	}
@@ -240,11 +271,13 @@ func (j *joinedRelays) named(name string) []*relay {
 	all := slices.Clone(j.seen)
 	for i := range j.roster.relays {
 		r := &j.roster.relays[i]
-		if j.known[r] != nil || name != r.Name && j.onlyAllows(r) {
+		if j.known[r] != nil {
 			continue
 		}
 		// The name of a group finds all its leases, whichever of its members have asked.
-		if x := j.unaskedRelay(r); len(j.members[r]) == 0 || !claimsOf(j.members[r]).cover(x, j.census) {
+		x := j.rehearsedRelay(r)
+		isRelay := name == r.Name || !j.onlyAllows(r)
+		if len(x.Problems) > 0 || isRelay && (len(j.members[r]) == 0 || !claimsOf(j.members[r]).cover(x, j.census)) {
 			all = append(all, x)
 		}
 	}
@@ -253,6 +286,7 @@ func (j *joinedRelays) named(name string) []*relay {
 		if a, err := typed.Address(name); len(all) == 0 && err == nil && j.roster.stanzaOf(a.String(), "") != nil {
 			all = []*relay{j.roster.unnamedRelay(a)}
 			j.matchLeases(all[0])
+			j.rehearse(all[0])
 		}
 	}
 	return all

@@ -36,7 +36,7 @@ func largest(queries int, now time.Time) (*roster, queryRecords) {
 			m.requestors = append(m.requestors, &adminv1.Requestor{Address: address, Allowed: true, Queries: slices.Repeat([]*adminv1.RelayQuery{q}, queries)})
 		}
 	}
-	return newRoster(p, &leasequery.Policy{}), m
+	return newRoster(p, &leasequery.Policy{}, true), m
 }
 
 func TestMessagesStaySmallWithTheLargestPolicy(t *testing.T) {
@@ -113,13 +113,13 @@ func BenchmarkCensus(b *testing.B) {
 func TestPrefixOfNamedRelaysIsNoSilentRelay(t *testing.T) {
 	p := config.Policy{Relays: []config.Relay{{Name: config.InitEntryName, Addresses: []string{"3fff::/48"}}, {Name: "bng", Addresses: []string{"3fff::1"}}}}
 	m := queryRecords{requestors: []*adminv1.Requestor{{Address: "3fff::1", Allowed: true, Queries: []*adminv1.RelayQuery{{}}}}}
-	if j := joinRelays(newRoster(p, &leasequery.Policy{}), m, nil, time.Now()); len(j.list("")) != 1 || j.report().GetNeverAsked() != 0 {
+	if j := joinRelays(newRoster(p, &leasequery.Policy{}, true), m, nil, time.Now()); len(j.list("")) != 1 || j.report().GetNeverAsked() != 0 {
 		t.Errorf("want only the relay that has a name: %v", j.list(""))
 	}
 }
 
 func TestUnusedPrefixIsNoRelay(t *testing.T) {
-	r := newRoster(config.Policy{Relays: []config.Relay{{Name: config.InitEntryName, Addresses: []string{"3fff::/48"}}, {Name: "router", Addresses: []string{"2001:db8::7"}}}}, &leasequery.Policy{})
+	r := newRoster(config.Policy{Relays: []config.Relay{{Name: config.InitEntryName, Addresses: []string{"3fff::/48"}}, {Name: "router", Addresses: []string{"2001:db8::7"}}}}, &leasequery.Policy{}, true)
 	m := queryRecords{requestors: []*adminv1.Requestor{{Address: "2001:db8::7", Allowed: true, Queries: []*adminv1.RelayQuery{{}}}}}
 	j := joinRelays(r, m, nil, time.Now())
 	if report := j.report(); len(j.list("")) != 1 || report.GetRelays() != 1 || report.GetNeverAsked() != 0 || len(j.list(config.InitEntryName)) != 1 {

@@ -41,6 +41,7 @@ type family struct {
 	wholeLinks []binding.LinkID // the links whose leases without relay data are the relay's, too
 	byLinks    bool             // true if the leases were matched only by the relay's links, which other relays may share
 	certain    bool             // true if the policy or the relay data proves that the leases are this relay's
+	missing    uint64           // the leases that its rehearsal lacks
 }
 
 // classifyQueries fills in the queries, listings and round of each family of a relay.
@@ -255,9 +256,17 @@ func (c *census) index() *pathIndex {
 	return x
 }
 
+// selection is some leases of a census: whole links, and single paths.
+type selection struct {
+	links map[binding.LinkID]bool
+	paths map[int]bool
+}
+
+func (v selection) has(id binding.LinkID, path int) bool { return v.links[id] || v.paths[path] }
+
 // selectedBy returns the leases that queries by link-address and by relay-id select.
-func (c *census) selectedBy(queries []*adminv1.RelayQuery) visibility {
-	v := visibility{map[binding.LinkID]bool{}, map[int]bool{}}
+func (c *census) selectedBy(queries []*adminv1.RelayQuery) selection {
+	v := selection{map[binding.LinkID]bool{}, map[int]bool{}}
 	for _, q := range queries {
 		if a, err := netip.ParseAddr(q.GetValue()); err == nil && q.GetType() == diagnose.ByLink {
 			for _, id := range c.selectedLinks(a) {

@@ -1,6 +1,7 @@
 package relays
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -13,12 +14,15 @@ import (
 
 // A failed query is usually forgotten when any node restarts, because the relay may have got its answer there. But after an outage nodes do
 // restart, and just then the operator must learn which relays were sent away. So such a query stays outstanding until its node has seen the
-// record of a later answer.
+// record of a later answer. The same holds for a query that the policy has refused, or that has found nothing: every node would answer so.
 
 // isOutstanding reports whether this node has sent a relay away without its whole answer, and knows of no answer since.
 func isOutstanding(o *querylog.Outcome) bool {
 	sentAway := o.Kind == querylog.Connection || o.Kind == querylog.Bulk && o.Status == dhcpv6.StatusQueryTerminated
-	return sentAway && o.End == querylog.CutOff && !o.Trial && !o.Resolved
+	isList := o.Type == dhcpv6.QueryByRelayID || o.Type == dhcpv6.QueryByLinkAddress
+	isEmpty := isList && !o.Narrowed && o.Leases == 0 && (o.End == querylog.Complete || o.Status == dhcpv6.StatusNotConfigured)
+	failsEverywhere := o.Kind == querylog.Bulk && (isEmpty || o.Status == dhcpv6.StatusNotAllowed)
+	return (sentAway && o.End == querylog.CutOff || failsEverywhere) && !o.Trial && !o.Resolved
 }
 
 // isOfOutage reports whether an outstanding query got a partial list of leases, or met a starting node.
@@ -33,7 +37,7 @@ func (j *joinedRelays) noteResolved(node string, log *querylog.Log) (found bool)
 			if !q.GetOutstanding() || q.GetNode() != node {
 				continue
 			}
-			if x.hasRecovered(q, adminv1.RelayProblem_CUT_OFF, queriesOfFamily(diagnose.OwnQueries(x.Queries), q.GetIpv4())) {
+			if x.hasRecovered(q, cmp.Or(j.failureKind(q), adminv1.RelayProblem_CUT_OFF), queriesOfFamily(diagnose.OwnQueries(x.Queries), q.GetIpv4())) {
 				found = true
 				from, _ := netip.ParseAddr(q.GetFrom()) // joinRelays has read it before
 				log.Resolve(from, func(o *querylog.Outcome) bool {

@@ -40,7 +40,7 @@ func TestSentAwayUntilAnswered(t *testing.T) {
 			q, restart := queryOf(&log.Records(false)[0].Outcomes[0]), now.Add(-time.Minute).UnixMilli()
 			q.Node, q.From = "node1", address
 			all := []*adminv1.Requestor{{Address: address, Allowed: true, Whole: true, Queries: append(atNode2, q)}}
-			j := joinRelays(newRoster(policy, requestors), queryRecords{requestors: all, since: restart, heard: restart}, nil, now)
+			j := joinRelays(newRoster(policy, requestors, true), queryRecords{requestors: all, since: restart, heard: restart}, nil, now)
 			j.noteResolved("node1", log)
 			return diagnose.ProblemOf(j.seen[0].Relay, adminv1.RelayProblem_CUT_OFF) != nil
 		}

@@ -9,8 +9,11 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/wording"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	"github.com/leasehold/leasehold/protocol/bulk"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
 const (
@@ -41,6 +44,7 @@ func (j *joinedRelays) findProblems(x *relay) (out []*adminv1.RelayProblem) {
 			continue
 		}
 		p := &adminv1.RelayProblem{Kind: kind, SinceMs: since, Query: withoutCustomerData(q)}
+		p.AllowedNow = kind == adminv1.RelayProblem_REFUSED && isRefusedByPolicy(q) && j.allows(x, q)
 		if s := j.roster.stanzaOf(q.GetFrom(), x.certified.GetCertificate()); s != nil && kind == adminv1.RelayProblem_LIMIT {
 			p.OwnLimit = map[adminv1.RelayQuery_Kind]bool{
 				adminv1.RelayQuery_UDP: s.Rate > 0, adminv1.RelayQuery_CONNECTION: s.MaxConnections > 0, adminv1.RelayQuery_SUBSCRIPTION: s.MaxSubscriptions > 0,
@@ -63,11 +67,12 @@ func withoutCustomerData(q *adminv1.RelayQuery) *adminv1.RelayQuery {
 func (j *joinedRelays) problemOfQuery(x *relay, q *adminv1.RelayQuery, all []*adminv1.RelayQuery) (adminv1.RelayProblem_Kind, int64) {
 	age, end := j.now.Sub(time.UnixMilli(q.GetLastMs())), q.GetEnd()
 	gotLeaseList := end == adminv1.RelayQuery_COMPLETE && q.GetLeases() > 0 && diagnose.ListsLeases(q)
+	isNewInPolicy := q.GetStranger() && j.roster.stanzaOf(q.GetFrom(), "") != nil // without a stanza for its address, a relay is known only by its certificate
 	switch {
 	case x.Stranger && q.GetStranger() && age < maxProblemAge && (x.Leases > 0 || age < maxTransientAge):
 		return adminv1.RelayProblem_STRANGER, q.GetFirstMs()
-	case x.Stranger && q.GetOutstanding() && age < maxProblemAge && j.roster.byCertificate: // a starting node closes before it sees the certificate
-	case x.Stranger, q.GetStranger() && j.roster.stanzaOf(q.GetFrom(), "") != nil: // the policy has changed since the query. Without a stanza for its address, a relay is known only by its certificate
+	case x.Stranger && q.GetOutstanding() && end == adminv1.RelayQuery_CUT_OFF && age < maxProblemAge && len(j.roster.certificates) > 0: // a starting node closes before it sees the certificate
+	case x.Stranger, isNewInPolicy && (x.Leases == 0 || q.GetKind() == adminv1.RelayQuery_UDP): // it lacks nothing, or repeats its query by itself
 		return 0, 0
 	case end == adminv1.RelayQuery_RUNNING:
 		return j.problemOfSubscription(q, all)
@@ -92,6 +97,28 @@ func (j *joinedRelays) problemOfQuery(x *relay, q *adminv1.RelayQuery, all []*ad
 		return kind, failingSince(q, all)
 	}
 	return kind, q.GetFirstMs()
+}
+
+func isRefusedByPolicy(q *adminv1.RelayQuery) bool {
+	return q.GetEnd() == adminv1.RelayQuery_REFUSED && (q.GetStranger() || q.GetStatus() == dhcpv6.StatusNotAllowed.String())
+}
+
+// allows reports whether the policy would let a relay send a query now.
+func (j *joinedRelays) allows(x *relay, q *adminv1.RelayQuery) bool {
+	names := typeNames()
+	from, _ := netip.ParseAddr(q.GetFrom()) // a node wrote it
+	query := leasequery.Rehearsal{Requestor: j.stanzaFor(x, from), From: from, Type: dhcpv6.QueryType(max(slices.Index(names[:], q.GetType()), 0))}
+	needsTCP := q.GetKind() == adminv1.RelayQuery_UDP && !q.GetIpv4() && query.Type > dhcpv6.QueryByClientID
+	switch {
+	case query.Requestor == nil || needsTCP:
+		return false
+	case q.GetKind() == adminv1.RelayQuery_CONNECTION:
+		return true
+	case q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION && (query.Requestor.NoActive || wording.IsActiveNeedsTLS(q.GetReason())):
+		return false
+	}
+	_, refusal := bulk.Rehearse(query, q.GetIpv4())
+	return refusal == ""
 }
 
 // hasRecovered reports whether one of all, the relay's queries of the same family, resolves the failure of q.

@@ -60,30 +60,27 @@ func queryOf(o *querylog.Outcome) *adminv1.RelayQuery {
 	if !o.DataMissing.IsZero() {
 		q.DataMissingMs = o.DataMissing.UnixMilli()
 	}
-	q.Value = binding.FormatDUID(o.Value)
-	switch o.Type {
-	case dhcpv6.QueryByAddress:
-		q.Type = diagnose.ByAddress
-		if a, ok := netip.AddrFromSlice(o.Value); ok {
-			q.Value = a.String()
-		}
-	case dhcpv6.QueryByClientID:
-		q.Type = diagnose.ByClientID
-	case dhcpv6.QueryByRelayID:
-		q.Type = diagnose.ByRelayID
-	case dhcpv6.QueryByRemoteID:
-		q.Type = diagnose.ByRemoteID
-	case leasequery.QueryByMAC:
-		q.Type = diagnose.ByMAC
-	case leasequery.QueryForAll:
-		q.Type = diagnose.ForAll
-	case dhcpv6.QueryByLinkAddress:
-		q.Type = diagnose.ByLink
-		if o.Link.IsValid() {
-			q.Value = o.Link.String()
-		}
+	q.Type, q.Value = nameOfType(o.Type), binding.FormatDUID(o.Value)
+	if a, ok := netip.AddrFromSlice(o.Value); ok && o.Type == dhcpv6.QueryByAddress {
+		q.Value = a.String()
+	} else if o.Link.IsValid() && o.Type == dhcpv6.QueryByLinkAddress {
+		q.Value = o.Link.String()
 	}
 	return q
+}
+
+// typeNames has the names of the query types, by their numbers.
+func typeNames() [8]string {
+	return [...]string{dhcpv6.QueryByAddress: diagnose.ByAddress, dhcpv6.QueryByClientID: diagnose.ByClientID, dhcpv6.QueryByRelayID: diagnose.ByRelayID,
+		dhcpv6.QueryByLinkAddress: diagnose.ByLink, dhcpv6.QueryByRemoteID: diagnose.ByRemoteID, leasequery.QueryByMAC: diagnose.ByMAC, leasequery.QueryForAll: diagnose.ForAll}
+}
+
+// nameOfType returns "" for an unknown type.
+func nameOfType(t dhcpv6.QueryType) string {
+	if names := typeNames(); int(t) < len(names) {
+		return names[t]
+	}
+	return ""
 }
 
 // queryRecords holds the records of all nodes about their requestors.

@@ -2,7 +2,6 @@ package relays
 
 import (
 	"net/netip"
-	"slices"
 
 	"github.com/gaissmai/bart"
 
@@ -17,12 +16,18 @@ type roster struct {
 	byAddress     bart.Table[*config.Relay]
 	owners        map[string]string // relay names by relay-id
 	nobodyAllowed bool
-	byCertificate bool // whether a stanza knows its requestors by the names in their certificates
+	certificates  map[string]string // of the stanzas that know their requestors by certificates: the first such name, by the stanza's name
+	answersIPv4   bool
 }
 
-func newRoster(p config.Policy, requestors *leasequery.Policy) *roster {
-	r := &roster{requestors: requestors, relays: p.Relays, owners: map[string]string{}, nobodyAllowed: len(p.Relays)+len(p.Requestors) == 0}
-	r.byCertificate = slices.ContainsFunc(p.Requestors, func(x config.Requestor) bool { return len(x.Names) > 0 })
+func newRoster(p config.Policy, requestors *leasequery.Policy, answersIPv4 bool) *roster {
+	r := &roster{requestors: requestors, relays: p.Relays, owners: map[string]string{}, nobodyAllowed: len(p.Relays)+len(p.Requestors) == 0,
+		certificates: map[string]string{}, answersIPv4: answersIPv4}
+	for _, stanza := range p.Requestors {
+		if len(stanza.Names) > 0 {
+			r.certificates[stanza.Name] = stanza.Names[0]
+		}
+	}
 	for i := range r.relays {
 		relay := &r.relays[i]
 		for _, prefix := range relay.Prefixes() {

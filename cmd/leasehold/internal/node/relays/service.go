@@ -37,6 +37,7 @@ type Config struct {
 	DataDir string
 	Host    *host.Host // nil: this machine
 	Log     *slog.Logger
+	IPv4    bool // whether the node answers DHCPv4 leasequery
 	// Policy returns the node's policy, and the requestors that were made from it. The pointer is a new one after each change.
 	Policy func() (config.Policy, *leasequery.Policy)
 }
@@ -109,7 +110,7 @@ func (s *Service) currentRoster() *roster {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.roster == nil || s.roster.requestors != requestors {
-		s.roster = newRoster(policy, requestors)
+		s.roster = newRoster(policy, requestors, s.config.IPv4)
 	}
 	return s.roster
 }

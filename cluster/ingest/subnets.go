@@ -1,0 +1,53 @@
+package ingest
+
+import (
+	"slices"
+	"time"
+
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
+)
+
+// subnetsGrace is how long the subnets of a pair may differ: an operator changes one server after the other.
+const subnetsGrace = 30 * time.Second
+
+// maxSubnetName is the length of the longest range of IPv6 addresses, with some words.
+const maxSubnetName = 100
+
+// subnets is what an agent has last reported of its server's subnets.
+type subnets struct {
+	names   []string // sorted
+	changed time.Time
+}
+
+// takeSubnets moves the subnets out of a report. They come only when they change, and are too many to copy with each report.
+func takeSubnets(r *ingestv1.Report, now time.Time) subnets {
+	names := r.GetSubnets().GetNames()
+	s := subnets{changed: now.Add(-time.Duration(min(r.GetSubnets().GetAgeMs(), uint64(subnetsGrace.Milliseconds()))) * time.Millisecond)}
+	for _, name := range names[:min(len(names), ingestv1.MaxSubnetNames)] {
+		s.names = append(s.names, clip(name, maxSubnetName))
+	}
+	slices.Sort(s.names)
+	r.Subnets = nil
+	return s
+}
+
+// SubnetsBeyond returns the subnets, subnet ids and pools that this agent's server has, and that its partner has lacked for some time.
+// It returns nil if the other agent is not that of its partner.
+func (r *Report) SubnetsBeyond(other *Report, now time.Time) (names []string) {
+	isKnown := func(x *Report) bool {
+		isWhole := !slices.ContainsFunc(x.Report.GetProblems(), func(p *ingestv1.Problem) bool { return p.GetCode() == "skipped" })
+		return x.Connected && isWhole && len(x.subnets.names) > 0 && now.Sub(x.subnets.changed) >= subnetsGrace
+	}
+	isShared := func(own *ingestv1.Relationship) bool {
+		return slices.ContainsFunc(other.Report.GetRelationships(), func(theirs *ingestv1.Relationship) bool { return theirs.GetName() == own.GetName() })
+	}
+	if r == other || r.Source != other.Source || !isKnown(r) || !isKnown(other) || !slices.ContainsFunc(r.Report.GetRelationships(), isShared) {
+		return nil
+	}
+	for _, name := range r.subnets.names {
+		if _, found := slices.BinarySearch(other.subnets.names, name); !found {
+			names = append(names, name)
+		}
+	}
+	return names
+}

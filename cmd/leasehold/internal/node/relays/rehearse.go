@@ -1,0 +1,204 @@
+package relays
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
+	"github.com/leasehold/leasehold/fsm/binding"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+	"github.com/leasehold/leasehold/protocol/bulk"
+	"github.com/leasehold/leasehold/protocol/dhcpv6"
+	"github.com/leasehold/leasehold/protocol/leasequery"
+)
+
+// A rehearsal works out what a relay would get now. The leases of a path are alike in all that a query or a rule can see, so the engine
+// judges one of each. That takes no walk, and a change of the policy counts at once.
+
+// part is some leases of a census that an answer has all or none of: those of a path, or those without relay data on a link.
+type part struct {
+	link binding.LinkID
+	path int // noPath: without relay data
+}
+
+const noPath = -1
+
+// parts returns the relay's leases in this family.
+func (f *family) parts(c *census) (all []part) {
+	for _, i := range f.paths {
+		all = append(all, part{c.paths[i].link, i})
+	}
+	for _, id := range f.wholeLinks {
+		if on := c.links[id]; on != nil && on.withoutRelayData > 0 {
+			all = append(all, part{id, noPath})
+		}
+	}
+	return all
+}
+
+func (c *census) leasesIn(p part) uint64 {
+	if p.path == noPath {
+		return c.links[p.link].withoutRelayData
+	}
+	return c.paths[p.path].leases
+}
+
+// judge asks the engine about the leases of a part.
+func (c *census) judge(judge leasequery.Judge, p part) (isSelected, isPermitted bool) {
+	e := binding.Entry{Prefix: netip.PrefixFrom(netip.IPv6Unspecified(), 128)}
+	if c.isIPv4 {
+		e.Prefix = netip.PrefixFrom(netip.IPv4Unspecified(), 32)
+	}
+	if p.path != noPath {
+		e.Chain, e.Options = c.paths[p.path].chain, c.paths[p.path].options
+	}
+	return judge(c.table.Prefixes(p.link), &e)
+}
+
+// rehearse fills in the rehearsals of a relay whose leases are matched, and adds a problem for each that lacks leases.
+func (j *joinedRelays) rehearse(x *relay) {
+	for n := range x.families {
+		c := j.census.ofFamily(n == 1)
+		if c == nil {
+			return
+		}
+		r := j.rehearseFamily(x, c, n)
+		if r.GetLeases() > 0 && r.GetFrom() != "" {
+			x.Rehearsals = append(x.Rehearsals, r)
+		}
+		if x.families[n].missing = r.GetMissing(); r.GetMissing() > 0 {
+			x.Entry = cmp.Or(x.Entry, r.GetEntry())
+			x.Problems = append(x.Problems, &adminv1.RelayProblem{Kind: adminv1.RelayProblem_HIDDEN, Leases: r.GetMissing(), Names: r.GetLinks(),
+				Query: &adminv1.RelayQuery{From: r.GetFrom(), Ipv4: r.GetIpv4()}})
+		}
+	}
+	if len(x.Rehearsals) == 0 {
+		isLimited := func(p netip.Prefix) bool { return limits(j.stanzaFor(x, p.Addr())) }
+		x.Rehearsals = []*adminv1.Rehearsal{{Limited: len(x.policyRelayID()) > 0 || slices.ContainsFunc(x.askingPrefixes(), isLimited)}}
+	}
+}
+
+func limits(stanza *leasequery.Requestor) bool {
+	return stanza == nil || stanza.Restricted != nil || len(stanza.QueryTypes) > 0
+}
+
+// rehearseFamily rehearses from each address of the relay. A lease is missing if one of them would not get it.
+func (j *joinedRelays) rehearseFamily(x *relay, c *census, n int) *adminv1.Rehearsal {
+	own := x.families[n].parts(c)
+	out, missing, worst := &adminv1.Rehearsal{Ipv4: c.isIPv4}, map[part]bool{}, -1 // missing is true for a hidden part
+	for _, from := range j.addressesOf(x, c) {
+		asker, asked, stanza := x, own, j.stanzaFor(x, from)
+		if x.isGroup() && limits(stanza) { // each of its addresses is a relay, which needs only its own leases
+			asker = j.roster.unnamedRelay(from)
+			j.matchLeases(asker)
+			asked = asker.families[n].parts(c)
+		}
+		query := j.chooseQuery(asker, c, n, stanza)
+		query.From = from
+		lacking, refusal := j.findMissing(c, query, asked, x.isGroup() && !limits(stanza))
+		if maps.Copy(missing, lacking); len(lacking) > worst {
+			worst, out.From, out.Type, out.Refusal, out.Entry = len(lacking), from.String(), nameOfType(query.Type), refusal, ""
+			if stanza != nil {
+				out.Entry = policydoc.StanzaName(config.Requestor{Name: stanza.Name, Prefixes: stanza.Prefixes, Names: stanza.Names})
+			}
+		}
+	}
+	for _, p := range own {
+		leases := c.leasesIn(p)
+		isHidden, isMissing := missing[p]
+		if out.Leases += leases; !isMissing {
+			continue
+		}
+		if out.Missing += leases; isHidden {
+			out.Hidden += leases
+		}
+		if name := c.nameOfLink(p.link); len(out.Links) < maxListed && !slices.Contains(out.Links, name) {
+			out.Links = append(out.Links, name)
+		}
+	}
+	return out
+}
+
+// findMissing returns the parts that a query would not get, with true for those that its stanza hides.
+func (j *joinedRelays) findMissing(c *census, query leasequery.Rehearsal, asked []part, getsAll bool) (missing map[part]bool, refusal string) {
+	var judge leasequery.Judge
+	switch {
+	case query.Requestor == nil:
+		refusal = "the policy does not have this address"
+	case c.isIPv4 && !j.roster.answersIPv4:
+		refusal = "this node has no leasequery.listen_ipv4"
+	case getsAll:
+		return nil, ""
+	default:
+		judge, refusal = bulk.Rehearse(query, c.isIPv4)
+	}
+	missing = map[part]bool{}
+	for _, p := range asked {
+		if judge == nil {
+			missing[p] = false
+		} else if isSelected, isPermitted := c.judge(judge, p); !isSelected || !isPermitted {
+			missing[p] = !isPermitted
+		}
+	}
+	return missing, refusal
+}
+
+// addressesOf returns the addresses from which a relay asks in one family. A prefix stands for those of its addresses that leases show.
+// DHCPv6 queries come from IPv4 addresses only if the relay has no others.
+func (j *joinedRelays) addressesOf(x *relay, c *census) (all []netip.Addr) {
+	prefixes := x.askingPrefixes()
+	hasIPv6 := slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return p.Addr().Is6() })
+	for _, p := range prefixes {
+		if p.Addr().Is4() != (c.isIPv4 || !hasIPv6) {
+			continue
+		}
+		shown := c.addressesIn(p)
+		for _, s := range shown {
+			all = append(all, s.address)
+		}
+		if len(shown) == 0 {
+			all = append(all, p.Addr())
+		}
+	}
+	return slices.DeleteFunc(slices.Compact(all), func(a netip.Addr) bool {
+		entry, _ := j.roster.byAddress.Lookup(a)
+		hasOwnRehearsal := entry != nil && entry.Name != x.Name || j.hasAsked[a]
+		return x.isGroup() && hasOwnRehearsal
+	})
+}
+
+// stanzaFor returns the stanza that gives a relay its rights at an address, or nil. Which certificate a relay has is known only after a query.
+// Until then, a stanza for certificates counts if it has the relay's name.
+func (j *joinedRelays) stanzaFor(x *relay, from netip.Addr) *leasequery.Requestor {
+	return j.roster.stanzaOf(from.String(), cmp.Or(x.certified.GetCertificate(), j.roster.certificates[x.Name]))
+}
+
+// chooseQuery returns the query that a relay needs for its leases. A relay that sends a relay-id does so for bulk queries. Of any other,
+// nothing says how it asks, so any allowed type will do.
+func (j *joinedRelays) chooseQuery(x *relay, c *census, n int, stanza *leasequery.Requestor) leasequery.Rehearsal {
+	f, id := &x.families[n], x.policyRelayID()
+	isInLeases := func(ipv4 bool) bool { return len(j.census.ofFamily(ipv4).byRelayID[string(id)]) > 0 }
+	isForIPv6 := len(id) > 0 && !f.byLinks && !isInLeases(true) // then its leases lack it
+	if isInLeases(c.isIPv4) || !c.isIPv4 && isForIPv6 {
+		return leasequery.Rehearsal{Requestor: stanza, Type: dhcpv6.QueryByRelayID, RelayID: id}
+	}
+	types := []dhcpv6.QueryType{dhcpv6.QueryByLinkAddress, dhcpv6.QueryByAddress, dhcpv6.QueryByClientID, dhcpv6.QueryByRemoteID, dhcpv6.QueryByRelayID}
+	lacksRelayID := func(path int) bool { return c.index().relayID[path] == "" }
+	isInPolicy := x.Configured || x.group != nil
+	if c.isIPv4 {
+		types = append([]dhcpv6.QueryType{dhcpv6.QueryByAddress, leasequery.QueryByMAC, leasequery.QueryForAll}, types[2:]...)
+	} else if isInPolicy && !f.byLinks && !slices.ContainsFunc(f.paths, lacksRelayID) {
+		types = []dhcpv6.QueryType{dhcpv6.QueryByRelayID, dhcpv6.QueryByLinkAddress}
+	}
+	return leasequery.Rehearsal{Requestor: stanza, Type: types[max(slices.IndexFunc(types, stanza.Allows), 0)]}
+}
+
+func (c *census) nameOfLink(id binding.LinkID) string {
+	if prefixes := c.table.Prefixes(id); len(prefixes) > 0 {
+		return prefixes[0].String()
+	}
+	return "no link"
+}

@@ -1,0 +1,96 @@
+package relays
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
+	"github.com/leasehold/leasehold/fsm/binding"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// freshLeases is how many of a link's newest leases must lack relay data. Single clients may reach the DHCP server without a relay.
+const freshLeases = 3
+
+// relayDataAges has what shows whether the newest leases of a link have relay data.
+type relayDataAges struct {
+	newestWith    binding.Time
+	newestWithout [freshLeases]binding.Time // ascending
+	source        uint16                    // of the newest lease without
+	lacksPrefixes bool                      // whether a delegated prefix has none
+}
+
+func (a *relayDataAges) noteWithout(e *binding.Entry) {
+	a.lacksPrefixes = a.lacksPrefixes || e.Kind == binding.PD
+	if e.LastTransaction > a.newestWithout[freshLeases-1] {
+		a.source = e.Source
+	}
+	if e.LastTransaction > a.newestWithout[0] {
+		a.newestWithout[0] = e.LastTransaction
+		slices.Sort(a.newestWithout[:])
+	}
+}
+
+func (on *linkCount) freshLeasesLackRelayData() bool {
+	return on.withoutRelayData == on.leases || on.newestWithout[0] > on.newestWith
+}
+
+// findLinksWithoutRelayData returns the links whose newest leases have no relay data, although a relay needs it.
+func (j *joinedRelays) findLinksWithoutRelayData() (out []*adminv1.LinkWithoutRelayData) {
+	if j.census == nil {
+		return nil
+	}
+	anyWithoutLeases := slices.IndexFunc(j.roster.relays, func(r config.Relay) bool {
+		return j.hasUnusedRelayID(&r) && slices.ContainsFunc(r.Prefixes(), func(p netip.Prefix) bool { return p.Addr().Is6() || p.Addr().IsLoopback() })
+	})
+	for _, c := range []*census{j.census, j.census.ipv4} {
+		for id, on := range c.links {
+			if !on.freshLeasesLackRelayData() {
+				continue
+			}
+			source, relay := c.sourceNames[on.source], j.roster.relayOn(c.table.Prefixes(id))
+			var isNeeded bool
+			if c.isIPv4 { // many relays send no option 82, and ask by address
+				isNeeded = slices.ContainsFunc(c.index().onLink[id], func(path int) bool { return j.roster.owners[c.index().relayID[path]] != "" })
+				if relay != nil && !j.hasUnusedRelayID(relay) {
+					relay = nil
+				}
+			} else {
+				isNeeded = on.withoutRelayData < on.leases || len(c.table.Relays(id)) > 0
+				if relay == nil && anyWithoutLeases >= 0 {
+					relay = &j.roster.relays[anyWithoutLeases]
+				}
+				if mayBeLocal := !on.lacksPrefixes && c.withoutRelayData[source] < c.sources[source]; mayBeLocal { // such as the server's own LAN
+					relay = nil
+				}
+			}
+			if isNeeded || relay != nil {
+				out = append(out, &adminv1.LinkWithoutRelayData{Prefix: c.nameOfLink(id), Leases: on.leases, WithoutRelayData: on.withoutRelayData,
+					Source: source, Relay: cmp.Or(relay, &config.Relay{}).Name})
+			}
+		}
+	}
+	slices.SortFunc(out, func(a, b *adminv1.LinkWithoutRelayData) int {
+		return cmp.Or(cmp.Compare(b.GetWithoutRelayData(), a.GetWithoutRelayData()), cmp.Compare(a.GetPrefix(), b.GetPrefix()))
+	})
+	return firstN(out, maxListed)
+}
+
+// hasUnusedRelayID reports whether the policy gives a relay a relay-id that no lease has.
+func (j *joinedRelays) hasUnusedRelayID(r *config.Relay) bool {
+	id := string(r.RelayIDBytes())
+	return id != "" && len(j.census.byRelayID[id])+len(j.census.ipv4.byRelayID[id]) == 0
+}
+
+// relayOn returns a relay that has an address on a link, or nil. A prefix of the policy that covers the link says nothing.
+func (r *roster) relayOn(link []netip.Prefix) *config.Relay {
+	for _, prefix := range link {
+		for inside, relay := range r.byAddress.Subnets(prefix) {
+			if inside.IsSingleIP() {
+				return relay
+			}
+		}
+	}
+	return nil
+}

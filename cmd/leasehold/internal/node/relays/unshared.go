@@ -1,0 +1,75 @@
+package relays
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store"
+	"github.com/leasehold/leasehold/internal/proof"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// sharingTime is how many milliseconds a lease may take from one server of a pair to the other.
+const sharingTime = 15_000
+
+// unsharedCount counts the leases that only one server of a pair has.
+type unsharedCount struct {
+	holders []*[256]*holderCount // by source and generation
+	found   []*adminv1.UnsharedLeases
+	hasAny  bool // whether some lease is at only one server, also a new one
+}
+
+// holderCount is the count for one server. UnsharedLeases is nil if that has no partner with leases of its own.
+type holderCount struct {
+	*adminv1.UnsharedLeases
+	lastLink binding.LinkID
+}
+
+// count counts an active lease for which the store knows only one server.
+func (u *unsharedCount) count(view *store.View, c *census, id binding.LinkID, e *binding.Entry) {
+	for len(u.holders) <= int(e.Source) {
+		u.holders = append(u.holders, new([256]*holderCount))
+	}
+	h := u.holders[e.Source][e.Generation]
+	if h == nil {
+		h = &holderCount{UnsharedLeases: u.find(view, e)}
+		u.holders[e.Source][e.Generation] = h
+	}
+	if h.UnsharedLeases == nil {
+		return
+	}
+	u.hasAny = true
+	if int64(e.Changed)+sharingTime > h.CompleteMs || binding.Remaining(e.Valid, e.LastTransaction, view.Clock()+sharingTime) == 0 {
+		return
+	}
+	if h.Leases++; h.lastLink != id && len(h.Links) < maxListed && !slices.Contains(h.Links, c.nameOfLink(id)) {
+		h.Links = append(h.Links, c.nameOfLink(id))
+	}
+	h.lastLink = id
+}
+
+// find returns the count for the server of a lease, or nil.
+func (u *unsharedCount) find(view *store.View, e *binding.Entry) *adminv1.UnsharedLeases {
+	source, agent := view.SourceName(e.Source), view.AgentOf(e)
+	if i := slices.IndexFunc(u.found, func(x *adminv1.UnsharedLeases) bool { return x.Source == source && x.Agent == agent }); i >= 0 {
+		return u.found[i]
+	}
+	status, _ := view.Proofs(source)
+	own := slices.IndexFunc(status.Agents, func(a proof.Agent) bool { return a.Agent == agent })
+	if own < 0 || status.Agents[own].Partner == proof.None || status.Agents[own].Database != 0 {
+		return nil
+	}
+	x := &adminv1.UnsharedLeases{Source: source, Agent: agent, Polled: true}
+	for i, a := range status.Agents {
+		if i != own && a.Maintenance == 0 {
+			x.CompleteMs, x.Polled = min(cmp.Or(x.CompleteMs, int64(view.Clock())), max(int64(a.Complete), 1)), x.Polled && a.Polls
+		}
+	}
+	u.found = append(u.found, x)
+	return x
+}
+
+func (u *unsharedCount) list() []*adminv1.UnsharedLeases {
+	return slices.DeleteFunc(slices.Clone(u.found), func(x *adminv1.UnsharedLeases) bool { return x.Leases == 0 })
+}
