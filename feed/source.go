@@ -82,10 +82,10 @@ type Condition struct {
 
 	ReadsChanges bool // whether a source that can prove by lists is also set up to read its server's lease file or log
 
-	Service *Service // nil: nothing is known to keep the server from giving leases
+	Service *Service // nil: there is nothing to say
 }
 
-// Service says what keeps a running DHCP server from giving leases. It must not change once a Condition has it.
+// Service says what keeps a running DHCP server from giving leases, and which parts of its configuration are not in use. It must not change once a Condition has it.
 type Service struct {
 	Problems []*ingestv1.Problem // with codes such as ingestv1.ProblemNoSocket, the most serious first
 	Declined []*ingestv1.Declined

@@ -23,6 +23,8 @@ const (
 	Recovering
 	// Lagging means that the source may be behind its server, which needs no action by the operator. Its text is not shown.
 	Lagging
+	// Skipped means that a part of the server's configuration is not in use. The leases arrive, so the agent stays ready.
+	Skipped
 )
 
 // Problem is one thing that is wrong with a source. A source declares each possible problem without a text, and adds the text when it occurs.
@@ -82,6 +84,9 @@ func (l List) Notice() string { return l.join(Notice, NoRelayData) }
 
 // NoticeParts returns the fields RelayNotice and OtherNotice of feed.Condition.
 func (l List) NoticeParts() (relay, other string) { return l.join(NoRelayData), l.join(Notice) }
+
+// Skipped returns the texts of the problems with the code Skipped.
+func (l List) Skipped() string { return l.join(Skipped) }
 
 func (l List) has(code Code) bool {
 	return slices.ContainsFunc(l, func(p Problem) bool { return p.Code == code })

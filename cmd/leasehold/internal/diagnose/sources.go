@@ -192,6 +192,11 @@ func sourceRules() []Rule {
 		Effect: "Queries by relay-id and remote-id find none of its leases, and relays do not learn a client's port.",
 		Cure:   `Set "store-extended-info": true in Kea's "Dhcp6" or "Dhcp4", and reload Kea. Each lease gets its relay data when the client renews.`,
 	}, {
+		ID: "source-skipped", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: findAgentProblems("A part of the DHCP configuration of %s is not in use", ingestv1.ProblemSkipped),
+		Means:  "An agent cannot read a part of its server's configuration, a link is larger than the cluster's limits, or one block `on commit` of ISC dhcpd replaces another.",
+		Effect: "Leases still arrive, and the rest of the configuration is in use. What was seen names the effect of each part.",
+		Cure:   "Change the place that the agent names. See A part of the configuration is not in use in docs/messages.md.",
+	}, {
 		ID: SourceLostLeases, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: findAgentProblems("The DHCP server of %s may have lost leases", ingest.LostLeases),
 		Means:  "A DHCP server no longer lists leases that it had, and did not report their end.",
 		Effect: "The cluster keeps them, so relays are served. But the server may give the same prefixes to other clients.",

@@ -236,6 +236,12 @@ spec:
           annotations:
             summary: "{{ $labels.subject }}: Kea does not record through which relay a client came."
             description: "Queries by relay-id and remote-id find none of its leases, and relays do not learn a client's port. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-no-relay-data."
+        - alert: LeaseholdSourceSkipped
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-skipped\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: An agent cannot read a part of its server's configuration, a link is larger than the cluster's limits, or one block `on commit` of ISC dhcpd replaces another."
+            description: "Leases still arrive, and the rest of the configuration is in use. What was seen names the effect of each part. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-skipped."
         - alert: LeaseholdSourceLostLeases
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-lost-leases\"})"
           for: 300s
