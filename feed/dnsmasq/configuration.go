@@ -56,19 +56,21 @@ func (f *follower) checkConfig() {
 		return
 	}
 	read, err := readConfig(s.config.Config)
-	s.setProblem(confFile, err)
+	next := configuration{read: read, links: slices.Concat(s.config.Links, read.links), known: err == nil && len(read.unread) == 0}
 	if err != nil {
-		if c.read != nil { // a configuration that cannot be read does not bring dnsmasq back to the source's file
+		s.setProblem(confFile, fmt.Errorf("links are not updated, because dnsmasq's configuration cannot be read: %w", err))
+	} else {
+		s.setProblem(confFile, read.skippedError())
+		if c.read == nil || next.known != c.known || !reflect.DeepEqual(next.links, c.links) || read.longest > c.read.longest {
+			f.resyncDue, f.linksSent = true, false
+		}
+	}
+	if !next.known {
+		if next.retry = time.Now().Add(configRetry); c.read != nil { // a part that cannot be read does not bring dnsmasq back to the source's file
 			read.leases, read.readOnly = cmp.Or(read.leases, c.read.leases), read.readOnly || c.read.readOnly
 		}
-		*c = configuration{read: read, links: s.config.Links, retry: time.Now().Add(configRetry)}
-		return
 	}
-	links := slices.Concat(s.config.Links, read.Links())
-	if !c.known || !reflect.DeepEqual(links, c.links) || read.longest > c.read.longest {
-		f.resyncDue, f.linksSent = true, false
-	}
-	*c = configuration{read: read, links: links, known: true}
+	*c = next
 }
 
 // checkOrphan returns an error if dnsmasq's configuration shows that dnsmasq does not write the source's lease file.

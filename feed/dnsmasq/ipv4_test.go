@@ -151,6 +151,20 @@ func TestRanges(t *testing.T) {
 	}
 }
 
+func TestPartThatCannotBeRead(t *testing.T) {
+	for line, want := range map[string]string{"conf-file=/nowhere/key": "/nowhere/key", "conf-dir=/nowhere": "/nowhere", "conf-script=/bin/true": "runs no script"} {
+		path := filepath.Join(t.TempDir(), "dnsmasq.conf")
+		errtest.Must(t, os.WriteFile(path, []byte(line+"\ndhcp-range=192.0.2.10,192.0.2.99,255.255.255.0\n"), 0o600))
+		source, err := New(Config{IPv4: true, Leases: "leases", Config: path})
+		errtest.Must(t, err)
+		f := &follower{source: source}
+		f.checkConfig()
+		if c := source.Condition(); len(f.config.links) != 1 || f.config.known || c.Trouble != "" || !strings.Contains(leasetest.Skipped(c), want) {
+			t.Errorf("%s: %+v, skipped %q", line, f.config, leasetest.Skipped(c))
+		}
+	}
+}
+
 // TestConfigurationAppearsLater: the source sends the links soon after the file is created, and starts no resync while the file is missing.
 func TestConfigurationAppearsLater(t *testing.T) {
 	dir := t.TempDir()
@@ -165,12 +179,12 @@ func TestConfigurationAppearsLater(t *testing.T) {
 		go func() { done <- source.Run(ctx, sink) }()
 		defer func() { cancel(); <-done }()
 		<-time.After(time.Minute) // of the fake clock
-		if c, seen := source.Condition(), sink.Seen(); c.Trouble == "" || seen.Resyncs != 1 {
+		if c, seen := source.Condition(), sink.Seen(); leasetest.Skipped(c) == "" || seen.Resyncs != 1 {
 			t.Errorf("without the file: trouble %q, %d resyncs", c.Trouble, seen.Resyncs)
 		}
 		errtest.Must(t, os.WriteFile(config.Config, []byte("dhcp-range=192.0.2.10,192.0.2.99,255.255.255.0\n"), 0o600))
 		<-time.After(time.Minute)
-		if c, seen := source.Condition(), sink.Seen(); c.Trouble != "" || seen.Resyncs != 2 || len(seen.Links) != 1 {
+		if c, seen := source.Condition(), sink.Seen(); c.Trouble+leasetest.Skipped(c) != "" || seen.Resyncs != 2 || len(seen.Links) != 1 {
 			t.Errorf("with the file: trouble %q, %d resyncs, %d links", c.Trouble, seen.Resyncs, len(seen.Links))
 		}
 	})

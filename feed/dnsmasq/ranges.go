@@ -1,6 +1,7 @@
 package dnsmasq
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -20,6 +21,8 @@ import (
 // maxConfig is the maximum size of a configuration file, in octets.
 const maxConfig = 64 << 20
 
+var errScript = errors.New("conf-script: the agent runs no script")
+
 // ReadConfig reads the IPv4 links from the dhcp-range lines of dnsmasq's configuration, including the files that conf-file and conf-dir name.
 // Each subnet is one link, labelled "subnet PREFIX", with the ranges as its pools. The path may be a folder, as for conf-dir.
 //
@@ -30,7 +33,16 @@ func ReadConfig(path string) ([]binding.Link, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.Links(), nil
+	return r.links, nil
+}
+
+// CheckConfig returns what a Source would report about dnsmasq's configuration. The error means that no link can be read.
+func CheckConfig(path string) (warnings []error, err error) {
+	r, err := readConfig(path)
+	if err != nil || r.skippedError() == nil {
+		return nil, err
+	}
+	return []error{r.skippedError()}, nil
 }
 
 // readConfig is like ReadConfig, but returns everything that it has found, even after an error.
@@ -43,16 +55,33 @@ func readConfig(path string) (*configReader, error) {
 	if err := read(path); err != nil {
 		return r, fmt.Errorf("read dnsmasq's configuration: %w", err)
 	}
-	if len(r.Prefixes) == 0 {
+	if r.links = r.Links(); len(r.links) == 0 && len(r.unread) > 0 { // the ranges may be there
+		return r, r.unread[0]
+	}
+	if len(r.unread) > 0 {
+		r.longest = 0 // that part may have longer leases
+	}
+	if len(r.links) == 0 {
 		return r, fmt.Errorf("%s has no dhcp-range of IPv4 (if dnsmasq is started with --conf-dir, name that folder)", path)
 	}
 	return r, nil
 }
 
+// skippedError names the parts of the configuration that are not in use, and the effect. It returns nil if there are none.
+func (r *configReader) skippedError() error {
+	if len(r.unread) == 0 {
+		return serverconf.Summarize(r.Skipped)
+	}
+	return fmt.Errorf("a part of dnsmasq's configuration cannot be read, so its subnets are missing, and no link is removed: %w",
+		serverconf.Summarize(slices.Concat(r.unread, r.Skipped)))
+}
+
 type configReader struct {
 	serverconf.Subnets
-	read  map[string]bool // the paths that were already read; like dnsmasq, the reader reads each file only once
-	files filewatch.Files
+	links  []binding.Link
+	unread []error         // one error for each included part that could not be read
+	read   map[string]bool // the paths that were already read; like dnsmasq, the reader reads each file only once
+	files  filewatch.Files
 
 	leases   string // the value of dhcp-leasefile; empty if it is not set
 	readOnly bool   // whether leasefile-ro is set
@@ -89,11 +118,13 @@ func (r *configReader) file(path string) error {
 			r.readOnly = true
 		case "conf-file":
 			err = r.include(values[0], path, r.file)
+		case "conf-script":
+			err = errScript
 		case "conf-dir":
 			err = r.include(values[0], path, func(folder string) error { return r.folder(folder, values[1:]) })
 		}
 		if err != nil {
-			return err
+			r.unread, err = append(r.unread, fmt.Errorf("%s: %w", path, err)), nil
 		}
 	}
 	return nil
@@ -105,7 +136,7 @@ func (r *configReader) include(name, from string, read func(string) error) error
 	}
 	path, err := serverconf.FindInclude(name, from)
 	if err != nil {
-		return fmt.Errorf("%s: include %w", from, err)
+		return fmt.Errorf("include %w", err)
 	}
 	return read(path)
 }
@@ -132,7 +163,7 @@ func (r *configReader) folder(path string, endings []string) error {
 			continue
 		}
 		if err := r.file(filepath.Join(path, name)); err != nil {
-			return err
+			r.unread = append(r.unread, err)
 		}
 	}
 	return nil

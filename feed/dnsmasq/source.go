@@ -14,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/condition"
 	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/internal/look"
@@ -78,7 +79,7 @@ var (
 	leaseFile     = problem.Problem{About: "dnsmasq's lease file", Code: problem.Unreachable, MissesLeases: true}
 	unwrittenFile = problem.Problem{About: "dnsmasq's newest leases", Code: problem.Fault, MissesLeases: true}
 	unsentLeases  = problem.Problem{About: "lines of dnsmasq's lease file", Code: problem.Notice}
-	confFile      = problem.Problem{About: "dnsmasq's configuration, which has the links", Code: problem.Fault}
+	confFile      = problem.Problem{About: "dnsmasq's configuration, which has the links", Code: problem.Skipped}
 	eventSocket   = problem.Problem{About: "the socket for dnsmasq's events", Code: problem.Fault}
 	stateFile     = problem.Problem{About: "the state file", Code: problem.Fault}
 )
@@ -129,8 +130,7 @@ func New(config Config) (*Source, error) {
 func (s *Source) Condition() feed.Condition {
 	t := s.Totals()
 	c := feed.Condition{Refused: t.Refused + t.BadEvents, Measured: true}
-	c.Trouble, c.Notice, c.NoRelayData, c.Away = s.problems.List().Summary(s.config.IPv4)
-	return c
+	return condition.With(c, s.problems.List(), s.config.IPv4)
 }
 
 // setProblem stores p with the text of err, or clears p if err is nil. It logs each change.
