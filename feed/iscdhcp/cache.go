@@ -1,9 +1,6 @@
 package iscdhcp
 
-import (
-	"bytes"
-	"errors"
-)
+import "errors"
 
 // errCached warns that dhcpd records relay data, but not for every request.
 var errCached = errors.New("a client that moves to another port stays at the old one until it renews, because dhcpd writes nothing " +
@@ -16,10 +13,9 @@ var errCached4 = errors.New("a client that moves to another line keeps its old o
 // leaseCache detects whether dhcpd answers from its lease cache in any pool. A dhcp-cache-threshold applies to its block and the blocks
 // inside.
 type leaseCache struct {
-	ipv4   bool       // whether the pools of dhcpd -4 are checked, instead of those of dhcpd -6
-	relays bool       // the configuration records relay data
-	used   bool       // a block with pools has set a threshold above 0
-	block  cacheBlock // the block that is being read
+	ipv4  bool       // whether the pools of dhcpd -4 are checked, instead of those of dhcpd -6
+	used  bool       // a block with pools has set a threshold above 0
+	block cacheBlock // the block that is being read
 }
 
 type cacheBlock struct {
@@ -35,8 +31,6 @@ func (c *leaseCache) statement(words []token) {
 		c.block.set, c.block.off = true, string(words[len(words)-1].text) == "0"
 	case c.ipv4 && words[0].named("range"), !c.ipv4 && (words[0].named("range6") || words[0].named("prefix6")):
 		c.block.pools = true
-	case words[0].named("set"):
-		c.relays = c.relays || bytes.Contains(bytes.ToLower(join(words[1:]).text), []byte("v6relay"))
 	}
 }
 
@@ -52,12 +46,12 @@ func (c *leaseCache) within(read func() error) error {
 }
 
 // notice returns errCached or errCached4 if dhcpd's lease cache can leave relay data out of date, and nil otherwise. Call it after the whole configuration
-// was read. option82 is true if dhcpd has leases with option 82.
-func (c *leaseCache) notice(option82 bool) error {
+// was read. option82 is true if dhcpd has leases with option 82, and relays if its configuration records relay data.
+func (c *leaseCache) notice(option82, relays bool) error {
 	switch cached := c.used || c.block.pools && !c.block.off; {
 	case cached && c.ipv4 && option82:
 		return errCached4
-	case cached && !c.ipv4 && c.relays:
+	case cached && !c.ipv4 && relays:
 		return errCached
 	}
 	return nil

@@ -13,7 +13,6 @@ import (
 
 	"github.com/leasehold/leasehold/feed"
 	"github.com/leasehold/leasehold/feed/internal/filewatch"
-	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/fsm/binding"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -22,7 +21,7 @@ import (
 // The delays until a configuration is read again although it has not changed.
 const (
 	configRetry = 2 * time.Second // after an error in reading it
-	nameRetry   = time.Minute     // if it has a host name after fixed-address: the name may not resolve yet, or its address may change
+	nameRetry   = time.Minute     // if a part could not be read, or it has a host name after fixed-address, whose address may change
 )
 
 // ErrOrphan is wrapped when dhcpd does not write the lease file that the source follows.
@@ -66,7 +65,7 @@ func orphanError(leases, other string) error {
 // not exist, the source's file must have been written after the source was created.
 func (f *follower) checkOrphan() error {
 	s, c := f.source, &f.config
-	if c.read != nil { // a configuration that cannot be read does not bring dhcpd back
+	if c.read != nil && (len(c.read.unread) == 0 || c.other == "") { // a part that cannot be read does not bring dhcpd back
 		c.other = c.read.otherFile(s.config.Leases, cmp.Or(s.familyNow(), c.read.onlyFamily()))
 		c.namedOwn = c.namedOwn || c.other == ""
 	}
@@ -113,18 +112,20 @@ func (f *follower) checkConfig(ctx context.Context) {
 	var err error
 	longest := c.read.longestLease()
 	c.family, c.files, c.again = s.familyNow(), &filewatch.Files{}, time.Time{}
-	c.read, err = readConfigOf(s.config.Config, c.family, c.files)
-	s.setProblem(confFile, err)
+	c.read, err = readConfigOf(s.config.Config, c.family, s.config.Variables, c.files)
 	if err != nil {
+		s.setProblem(confFile, fmt.Errorf("links are not updated, because dhcpd's configuration cannot be read: %w", err))
 		c.again = time.Now().Add(configRetry)
 		return
 	}
+	s.setProblem(confFile, c.read.unreadError())
+	s.setProblem(noRelayData, c.read.noRelayData)
 	name := c.read.nameServer()
 	if before := s.name.Swap(&name); before == nil || *before != name {
 		f.resyncDue = true
 	}
 	s.setProblem(hostNames, s.names.resolve(ctx, c.read.v4.names))
-	if len(c.read.v4.names) > 0 {
+	if len(c.read.v4.names) > 0 || len(c.read.unread) > 0 {
 		c.again = time.Now().Add(nameRetry)
 	}
 	before := maps.Clone(s.subOptions)
@@ -134,7 +135,7 @@ func (f *follower) checkConfig(ctx context.Context) {
 	}
 }
 
-// links returns the source's links, and updates the notice about fixed hosts. known is false if the list may be incomplete.
+// links returns the source's links, and updates the problems about fixed hosts and skipped parts. known is false if the list may be incomplete.
 func (f *follower) links() (links []binding.Link, known bool) {
 	s, read := f.source, f.config.read
 	var fixed fixedHosts
@@ -156,14 +157,8 @@ func (f *follower) links() (links []binding.Link, known bool) {
 		links = subnets.Links()
 		skipped = subnets.Skipped
 	}
-	skipped = skipped[:min(len(skipped), loglimit.Burst)]
-	if text := fmt.Sprint(skipped); text != s.skipped {
-		s.skipped = text
-		for _, err := range skipped {
-			s.config.Logger.Warn("cannot use all of dhcpd's configuration; skipping a part", "reason", err)
-		}
-	}
-	return slices.Concat(s.config.Links, links), true
+	s.setProblem(skippedParts, serverconf.Summarize(skipped))
+	return slices.Concat(s.config.Links, links), len(read.unread) == 0
 }
 
 // beginResync begins a resync, with the source's links.

@@ -58,13 +58,3 @@ func (f *fixedHosts) notice() error {
 	return fmt.Errorf("%s not fed, because %w: relays get no client for these addresses (add them with `leasehold feed push`, under a separate source name)",
 		binding.FormatCount(f.hosts, "host with "+what+" is", "hosts with "+what+" are"), ErrFixedHosts)
 }
-
-// CheckHosts reads a configuration file of dhcpd. The agent cannot send the leases of hosts with fixed addresses. If the file has such hosts,
-// the error wraps ErrFixedHosts and gives the number of hosts. Any other error means that the file cannot be read.
-func CheckHosts(path string) error {
-	c, err := readConfig(path)
-	if err != nil {
-		return err
-	}
-	return c.fixed.notice()
-}

@@ -31,8 +31,8 @@ host e { hardware ethernet 02:00:00:00:00:02; }
 host f { fixed-address 192.0.2.1; }
 include "more.conf";
 `)
-	if err := CheckHosts(conf); !errors.Is(err, ErrFixedHosts) || !strings.HasPrefix(err.Error(), "4 hosts") {
-		t.Errorf("error %v, want 4 hosts", err)
+	if warnings, err := CheckConfig(conf); len(warnings) != 1 || !errors.Is(warnings[0], ErrFixedHosts) || !strings.HasPrefix(warnings[0].Error(), "4 hosts") {
+		t.Errorf("warnings %v, error %v, want 4 hosts", warnings, err)
 	}
 	source, err := New(Config{Leases: write("dhcpd6.leases", "authoring-byte-order little-endian;\n"), Config: conf})
 	errtest.Must(t, err)
@@ -41,8 +41,9 @@ include "more.conf";
 	if c := source.Condition(); !strings.HasPrefix(c.Notice, "4 hosts") || c.Trouble != "" { // the agent is ready all the same
 		t.Errorf("condition %+v", c)
 	}
-	if err := errors.Join(f.close(), os.WriteFile(conf, []byte("subnet6 2001:db8:1::/64 { } host e { }"), 0o600), CheckHosts(conf)); err != nil {
-		t.Error(err)
+	errtest.Must(t, f.close())
+	if warnings, err := CheckConfig(write("dhcpd6.conf", "subnet6 2001:db8:1::/64 { } host e { }")); len(warnings) > 0 || err != nil {
+		t.Error(warnings, err)
 	}
 }
 

@@ -293,7 +293,7 @@ host h { fixed-address 192.0.2.16, 192.0.2.35, name; }`), 0o600))
 	if diff := cmp.Diff(want, got); diff != "" || len(c.skipped) != 1 {
 		t.Error(diff, c.skipped)
 	}
-	if _, err := readConfigOf(path, ipv6, &filewatch.Files{}); !errors.Is(err, ErrMeaning) {
+	if _, err := readConfigOf(path, ipv6, nil, &filewatch.Files{}); !errors.Is(err, ErrMeaning) {
 		t.Errorf("for dhcpd -6: %v", err)
 	}
 }

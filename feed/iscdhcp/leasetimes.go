@@ -35,11 +35,11 @@ func (l *leaseTimes) statement(words []token) {
 	}
 }
 
-// longestLease returns the longest finite lease time in seconds, for feed.Statement.LongestLease. It returns 0 if c is nil. dhcpd -4 grants up to
+// longestLease returns the longest finite lease time in seconds, for feed.Statement.LongestLease. It returns 0 if the configuration is not known as a whole. dhcpd -4 grants up to
 // max-lease-time, and dhcpd -6 grants default-lease-time.
 func (c *configReader) longestLease() uint32 {
 	switch {
-	case c == nil:
+	case c == nil || len(c.unread) > 0:
 		return 0
 	case c.family == ipv4 && !c.times.hasMax:
 		return max(c.times.longest, maxLeaseTime)

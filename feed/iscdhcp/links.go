@@ -25,13 +25,15 @@ const (
 // itself.
 var ErrMeaning = errors.New("not a usable configuration")
 
+var errRead = errors.New("read dhcpd's configuration")
+
 // ReadConfig reads the links from a configuration file of dhcpd and from the files that it includes. A shared network is one link with the
 // prefixes of all its subnets, labelled "shared-network NAME". Any other subnet is a link labelled "subnet PREFIX". Shared networks and subnets
 // may be inside group statements. A link's pools are the ranges of its prefix6 statements. A number is added to a duplicate label. The error is
 // a *RecordError, or the error of opening a file.
 //
 // An included file with a relative name is looked up in the folder of the including file, and in its parent folders. A subnet that cannot be a
-// link, such as ::/0, is ignored. All other settings are ignored too.
+// link, such as ::/0, is ignored. So is an included file that cannot be read. All other settings are ignored too.
 //
 // A configuration without subnet6 is for dhcpd -4. Each of its subnets is a link, even if the subnet is in a shared network. A link's pools are
 // then its ranges, without the fixed addresses of hosts. Only a Source resolves names after fixed-address.
@@ -44,11 +46,13 @@ func ReadConfig(path string) ([]binding.Link, error) {
 }
 
 // readConfig is like ReadConfig, but returns everything that it has found.
-func readConfig(path string) (*configReader, error) { return readConfigOf(path, 0, &filewatch.Files{}) }
+func readConfig(path string) (*configReader, error) {
+	return readConfigOf(path, 0, DefaultVariables(), &filewatch.Files{})
+}
 
 // readConfigOf is like readConfig, for a server of the given family; 0 means either family. It adds each file to watched, even after an error.
-func readConfigOf(path string, family ingestv1.Family, watched *filewatch.Files) (*configReader, error) {
-	c := &configReader{outermost: path, labels: map[string]int{}, family: ipv6, watched: watched, subOptions: definitions{}}
+func readConfigOf(path string, family ingestv1.Family, variables []Variable, watched *filewatch.Files) (*configReader, error) {
+	c := &configReader{outermost: path, labels: map[string]int{}, family: ipv6, watched: watched, subOptions: definitions{}, commits: newCommits(variables)}
 	c.v4.cache.ipv4 = true
 	if err := c.read(path, nil); err != nil {
 		return nil, err
@@ -57,12 +61,20 @@ func readConfigOf(path string, family ingestv1.Family, watched *filewatch.Files)
 	switch {
 	case c.subnets > 0 && family != ipv4:
 		c.fixed.given6 = inPools(c.fixed.given6, c.links)
+		var replaced []error
+		c.noRelayData, replaced = c.commits.check(len(c.unread) == 0)
+		c.skipped = append(replaced, c.skipped...)
 		return c, nil
 	case len(c.v4.Prefixes) > 0 && family != ipv6:
+		if len(c.unread) > 0 { // that part may have fixed addresses in any range, and any setting of a pair
+			c.v4.Ranges, c.failover.autoPartnerDown = nil, true
+		}
 		c.v4.unusable = c.v4.Skipped
 		c.family, c.links, c.fixed, c.cache = ipv4, c.v4.Links(), c.v4.fixed, c.v4.cache
 		c.skipped, c.fixed.ipv4 = c.v4.Skipped, true
 		return c, nil
+	case len(c.unread) > 0: // the subnets may be there
+		return nil, c.unread[0]
 	case family == ipv4:
 		lacks = "no subnet: this is not the configuration of ISC's DHCPv4 server (usually dhcpd.conf)"
 	}
@@ -72,7 +84,8 @@ func readConfigOf(path string, family ingestv1.Family, watched *filewatch.Files)
 // configReader parses a configuration and collects its settings.
 type configReader struct {
 	links   []binding.Link
-	skipped []error // one error for each subnet or shared network that could not become a link
+	skipped []error // one error for each part that was read, and is not in use
+	unread  []error // one error for each part that could not be read
 	subnets int
 	labels  map[string]int // how often each label has occurred
 	files   int
@@ -88,6 +101,8 @@ type configReader struct {
 	leases, leases6 string // the values of lease-file-name and dhcpv6-lease-file-name; empty if not set
 	subOptions      definitions
 	failover        failoverConfig
+	commits         commits
+	noRelayData     error // see commits.check
 
 	watched   *filewatch.Files
 	outermost string
@@ -105,7 +120,7 @@ func (c *configReader) read(path string, network *binding.Link) error {
 	c.watched.Add(path)
 	source, err := text.ReadFile(path, maxConfig)
 	if err != nil {
-		return fmt.Errorf("read dhcpd's configuration: %w", err)
+		return fmt.Errorf("%w: %w", errRead, err)
 	}
 	outerPath, outer := c.path, c.in
 	c.path, c.in = path, tokens{text: source, line: 1, lines: true}
@@ -141,7 +156,9 @@ func (c *configReader) block(network *binding.Link, depth int) error {
 				return err
 			}
 		case t.is("{"):
-			open := func() error { return c.open(t, words, network, depth+1) }
+			open := func() error {
+				return c.commits.within(c.path, words, func() error { return c.open(t, words, network, depth+1) })
+			}
 			if err := c.cache.within(func() error { return c.v4.cache.within(open) }); err != nil {
 				return err
 			}
@@ -159,6 +176,10 @@ func (c *configReader) statement(words []token, network *binding.Link) error {
 	c.statement4(words)
 	c.leaseFile(words)
 	c.times.statement(words)
+	c.commits.statement(c.path, words)
+	if len(words) > 1 && words[0].named("ldap-server") {
+		c.unread = append(c.unread, &RecordError{File: c.path, Line: words[0].line, Err: errLDAP})
+	}
 	if len(words) > 1 && (words[0].named("fixed-address6") || words[0].named("fixed-prefix6")) {
 		c.fixed.blockIsFixed = true
 		for text := range strings.SplitSeq(string(join(words[1:]).text), ",") {
@@ -179,18 +200,26 @@ func (c *configReader) statement(words []token, network *binding.Link) error {
 	if len(words) != 2 || !words[0].named("include") {
 		return nil
 	}
-	name, err := words[1].octets()
+	return c.include(words[1], network)
+}
+
+// include reads the file that t names. If that file cannot be read, as with a key that only root may see, the rest stays in use.
+func (c *configReader) include(t token, network *binding.Link) error {
+	name, err := t.octets()
 	if err != nil {
-		return c.fail(words[1], ErrString, "include")
+		return c.fail(t, ErrString, "include")
 	}
 	path, err := serverconf.FindInclude(string(name), c.path)
 	if err != nil {
 		path, err = serverconf.FindInclude(string(name), c.outermost)
 	}
-	if err != nil {
-		return &RecordError{File: c.path, Line: words[1].line, Err: fmt.Errorf("include %w", err)}
+	if err == nil {
+		if err = c.read(path, network); !errors.Is(err, errRead) {
+			return err
+		}
 	}
-	return c.read(path, network)
+	c.unread = append(c.unread, &RecordError{File: c.path, Line: t.line, Err: fmt.Errorf("include: %w", err)})
+	return nil
 }
 
 // leaseFile looks for the name of dhcpd's lease file.
@@ -251,7 +280,7 @@ func (c *configReader) network(name token, depth int) error {
 	if err := c.block(&l, depth); err != nil {
 		return err
 	}
-	if l.Pools, l.AddressPools = c.takePrefixPools(), serverconf.AddressPools(c.ranges); len(l.Prefixes) > 0 { // else it is of IPv4
+	if l.Pools, l.AddressPools = c.pools, c.ranges; len(l.Prefixes) > 0 { // else it is of IPv4
 		c.add(l, name)
 	}
 	return nil
@@ -272,14 +301,14 @@ func (c *configReader) subnet(t token, network *binding.Link, depth int) error {
 	switch err := serverconf.CheckPrefix(p); {
 	case p.Addr().IsLinkLocalUnicast(): // such a subnet only makes dhcpd listen on an interface; no client gets an address from it
 	case err != nil:
-		c.skipped = append(c.skipped, c.fail(t, err, "subnet6"))
+		c.skipped = append(c.skipped, c.skip(t, err, "subnet6", serverconf.NoLink))
 	case !slices.Contains(l.Prefixes, p):
 		l.Prefixes = append(l.Prefixes, p)
 	}
 	if err := c.block(network, depth); err != nil || network != nil {
 		return err
 	}
-	if l.Pools, l.AddressPools = c.takePrefixPools(), serverconf.AddressPools(c.ranges); len(l.Prefixes) > 0 {
+	if l.Pools, l.AddressPools = c.pools, c.ranges; len(l.Prefixes) > 0 {
 		c.add(*l, t)
 	}
 	return nil
@@ -291,9 +320,11 @@ func (c *configReader) add(l binding.Link, t token) {
 	if c.labels[l.Label]++; c.labels[l.Label] > 1 {
 		l.Label = fmt.Sprintf("%s (%d)", l.Label, c.labels[l.Label])
 	}
-	if err := l.Validate(); err != nil {
-		c.skipped = append(c.skipped, c.fail(t, err, ""))
-		return
+	skipped, ok := serverconf.Fit(&l)
+	for _, err := range skipped {
+		c.skipped = append(c.skipped, &RecordError{File: c.path, Line: t.line, Err: err})
 	}
-	c.links = append(c.links, l)
+	if ok {
+		c.links = append(c.links, l)
+	}
 }

@@ -28,7 +28,7 @@ func (c *configReader) subnet4(words []token, network *binding.Link) {
 	mask, _ := typed.Address(string(words[3].text))
 	bits, of := net.IPMask(mask.AsSlice()).Size()
 	if !a.Is4() || of != 32 {
-		c.v4.Skipped = append(c.v4.Skipped, c.fail(words[1], ErrMeaning, "subnet"))
+		c.v4.Skipped = append(c.v4.Skipped, c.skip(words[1], ErrMeaning, "subnet", serverconf.NoRange))
 		return
 	}
 	name := ""
@@ -55,7 +55,7 @@ func (c *configReader) statement4(words []token) {
 			}
 		}
 		if err != nil {
-			c.v4.Skipped = append(c.v4.Skipped, c.fail(words[1], ErrMeaning, "range"))
+			c.v4.Skipped = append(c.v4.Skipped, c.skip(words[1], ErrMeaning, "range", serverconf.NoRange))
 			return
 		}
 		c.v4.Ranges = append(c.v4.Ranges, r)

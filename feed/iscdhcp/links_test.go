@@ -100,7 +100,7 @@ func TestOnePlaceCostsOnlyItself(t *testing.T) {
 func TestNoticeOfTheCache(t *testing.T) {
 	example, err := os.ReadFile("../../deploy/examples/iscdhcp/dhcpd6.conf")
 	errtest.Must(t, err)
-	const off, commit = "\ndhcp-cache-threshold 0;", "on commit { set a = v6relay(1, option dhcp6.remote-id); }"
+	const off, commit = "\ndhcp-cache-threshold 0;", "on commit { set leasehold-remote-id-1 = v6relay(1, option dhcp6.remote-id); }"
 	subnet := func(more string) string { return "subnet6 fd01::/64 { range6 fd01::/96; " + more + " }" }
 	for text, want := range map[string]bool{
 		string(example): false,

@@ -2,23 +2,21 @@ package iscdhcp
 
 import (
 	"net/netip"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
-	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
-// pool parses a prefix6 statement: the lowest prefix, the highest prefix, and their length. The slash may have spaces around it. A statement
-// that dhcpd would refuse is ignored.
+// pool parses a prefix6 statement: the lowest prefix, the highest prefix, and their length. The slash may have spaces around it.
 func (c *configReader) pool(words []token) {
 	highest, length, _ := strings.Cut(string(join(words[1:]).text), "/")
 	bits, err := strconv.Atoi(length)
 	low, lowErr := netip.ParseAddr(string(words[0].text))
 	high, highErr := netip.ParseAddr(highest)
 	if err != nil || lowErr != nil || highErr != nil || !low.Is6() || !high.Is6() || bits < 1 || bits > 128 {
+		c.skipped = append(c.skipped, c.skip(words[0], ErrMeaning, "prefix6", serverconf.NoPrefixPool))
 		return
 	}
 	// Cover the prefixes from low to high exactly, with the fewest blocks.
@@ -32,10 +30,11 @@ func (c *configReader) pool(words []token) {
 			}
 			block = wider
 		}
-		c.pools = append(c.pools, block)
-		if at = netip.PrefixFrom(lastOf(block, 128).Next(), bits); len(c.pools) > 2*binding.MaxLinkPools {
+		if err := serverconf.CheckPrefix(block); err != nil {
+			c.skipped = append(c.skipped, c.skip(words[0], err, "prefix6", serverconf.NoPrefixPool))
 			return
 		}
+		c.pools, at = append(c.pools, block), netip.PrefixFrom(lastOf(block, 128).Next(), bits)
 	}
 }
 
@@ -48,16 +47,6 @@ func lastOf(block netip.Prefix, bits int) netip.Addr {
 	return netip.AddrFrom16(a)
 }
 
-// takePrefixPools returns the pools of delegated prefixes that were found since the previous call. They are sorted, and limited to
-// binding.MaxLinkPools.
-func (c *configReader) takePrefixPools() []netip.Prefix {
-	pools := slices.DeleteFunc(c.pools, func(p netip.Prefix) bool { return serverconf.CheckPrefix(p) != nil })
-	c.pools = nil
-	slices.SortFunc(pools, netip.Prefix.Compare)
-	pools = slices.Compact(pools)
-	return pools[:min(len(pools), binding.MaxLinkPools)]
-}
-
 // range6 parses a pool of addresses: the lowest and the highest address, or a prefix. A range of temporary addresses is ignored.
 func (c *configReader) range6(words []token) {
 	text := string(join(words).text)
@@ -66,5 +55,7 @@ func (c *configReader) range6(words []token) {
 	}
 	if r, err := typed.Range6(text); err == nil {
 		c.ranges = append(c.ranges, r)
+	} else if !hasWord(words, "temporary") {
+		c.skipped = append(c.skipped, c.skip(words[0], ErrMeaning, "range6", serverconf.NoRange))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
@@ -29,7 +30,7 @@ func TestAwayByFamily(t *testing.T) {
 // TestBadConfigurationMissesNoLeases: without dhcpd's configuration only the links are lacking.
 func TestBadConfigurationMissesNoLeases(t *testing.T) {
 	f := follow4(t, head+leaseBlock("12:00:00", "13:00:00", "active", client4), "testdata/none.conf", at4("12:30:00"))
-	if c := f.source.Condition(); c.Away || !strings.Contains(c.Trouble, "none.conf") {
+	if c := f.source.Condition(); c.Away || c.Trouble != "" || !strings.Contains(leasetest.Skipped(c), "none.conf") {
 		t.Errorf("%+v", c)
 	}
 }

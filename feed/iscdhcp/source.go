@@ -15,6 +15,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/condition"
 	"github.com/leasehold/leasehold/feed/internal/filewatch"
 	"github.com/leasehold/leasehold/feed/internal/loglimit"
 	"github.com/leasehold/leasehold/feed/internal/look"
@@ -59,7 +60,6 @@ type Source struct {
 	lastResync  int64        // time of the last resync, in seconds since 1970; 0: never
 	journal     journal      // identifies the part of the lease file that was read
 	marks       marks        // the marks of the lease file at the last read
-	skipped     string       // the last logged list of the skipped parts of the configuration
 	formerFiles []formerFile // lease files that were replaced; they stay open between two Runs
 
 	closed     fs.FileInfo // the lease file's state when a writer closed it; nil if the file was written since
@@ -90,7 +90,9 @@ var (
 	unwrittenFile = problem.Problem{About: "dhcpd's newest leases", Code: problem.Fault, MissesLeases: true}
 	stillFile     = problem.Problem{About: "dhcpd's newest leases", Code: problem.Lagging, MissesLeases: true} // unwrittenFile, before it is reported
 	replacedFile  = problem.Problem{About: aboutLeaseFile, Code: problem.Notice}                               // see formerFile
-	confFile      = problem.Problem{About: "dhcpd's configuration, which has the links", Code: problem.Fault}
+	confFile      = problem.Problem{About: "dhcpd's configuration, which has the links", Code: problem.Skipped}
+	skippedParts  = problem.Problem{About: "parts of dhcpd's configuration", Code: problem.Skipped}
+	noRelayData   = problem.Problem{About: "dhcpd's relay data", Code: problem.NoRelayData}
 	failoverPair  = problem.Problem{About: "dhcpd's failover pair", Code: problem.Notice, MissesLeases: true} // only for IPv4
 	fixedHost     = problem.Problem{About: "hosts with a fixed address or prefix", Code: problem.Notice}
 	hostNames     = problem.Problem{About: "the names of hosts with a fixed address", Code: problem.Notice}
@@ -141,7 +143,7 @@ func New(config Config) (*Source, error) {
 	s := &Source{config: config, created: time.Now(), grants: grants{}, subOptions: definitions{}, logLimit: loglimit.New()}
 	s.loss.Log = config.Logger
 	s.names.lookup = net.DefaultResolver.LookupNetIP
-	s.problems.Declare(leaseFile, unwrittenFile, confFile, failoverPair, replacedFile, unsentLeases, fixedHost, hostNames, subOption, cache)
+	s.problems.Declare(leaseFile, unwrittenFile, confFile, skippedParts, noRelayData, failoverPair, replacedFile, unsentLeases, fixedHost, hostNames, subOption, cache)
 	s.newBell = func() bell { return filewatch.NewBell(config.Host, config.Leases, config.Logger) }
 	s.kernel = filewatch.KernelOf(config.Host)
 	return s, nil
@@ -151,8 +153,7 @@ func New(config Config) (*Source, error) {
 // this machine.
 func (s *Source) Condition() feed.Condition {
 	c := feed.Condition{Refused: s.Totals().Refused, Measured: true, Service: s.relationships.report(time.Now())}
-	c.Trouble, c.Notice, c.NoRelayData, c.Away = s.problems.List().Summary(s.IPv4())
-	return c
+	return condition.With(c, s.problems.List(), s.IPv4())
 }
 
 // setProblem stores p with the text of err, or ends p if err is nil, and logs a change.

@@ -78,7 +78,7 @@ func (f *follower) reportNotices() {
 	f.partnerState, apart = f.partner()
 	f.source.relationships.note(f.parser.pairs, len(f.parser.pairs) > 0 && f.stopped(), time.Now())
 	if read := f.config.read; read != nil {
-		cached = read.cache.notice(f.parser.option82)
+		cached = read.cache.notice(f.parser.option82, read.commits.hasOurs)
 	}
 	f.source.setProblem(failoverPair, apart)
 	f.source.setProblem(cache, cached)

@@ -3,6 +3,7 @@ package kea
 import (
 	"context"
 	"log/slog"
+	"slices"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
@@ -30,6 +31,9 @@ func ReadConfig(path string) ([]binding.Link, []keaconfig.Warning, error) {
 	return keaconfig.ReadConfig(path)
 }
 
+// OnlyLinks is the effect of an error with which ReadConfig returns links.
+const OnlyLinks = keaconfig.OnlyLinks
+
 // ErrNoUpdates means that the source expects lease updates from Kea's HA hook, but Kea's configuration has "send-lease-updates": false.
 var ErrNoUpdates = control.ErrNoUpdates
 
@@ -48,8 +52,9 @@ func CheckPush(ctx context.Context, kea *Control, keaConfig string) error {
 	return nil
 }
 
-// FindUnstored returns the feed.Condition.Unstored that a Server would have; empty also if Kea's configuration cannot be read. It uses only the
-// fields Leases, KeaConfig, Control and IPv4.
-func FindUnstored(ctx context.Context, config ServerConfig) string {
-	return newState(config).ReadSetup(ctx).Unstored
+// FindWarnings returns what a Server would report about Kea's settings, and about the parts of its configuration that are skipped. It returns
+// nothing if Kea's configuration cannot be read. It uses only the fields Leases, KeaConfig, Control and IPv4.
+func FindWarnings(ctx context.Context, config ServerConfig) []string {
+	s := newState(config).ReadSetup(ctx)
+	return slices.DeleteFunc([]string{s.Unstored, s.NoRelayData, s.Skipped}, func(text string) bool { return text == "" })
 }

@@ -1,6 +1,7 @@
 package kea_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -27,8 +28,8 @@ func TestCacheOfARealKeaIsReported(t *testing.T) {
 		sink := leasetest.NewSink(time.Time{})
 		s := keatest.Follow4(t, kea.ServerConfig{Control: k.Asks()}, sink)
 		await4(t, sink, "a resync", func(s leasetest.Seen) bool { return s.Resyncs > 0 })
-		got, checked := s.Condition().Unstored, kea.FindUnstored(t.Context(), kea.ServerConfig{Control: k.Asks()})
-		if strings.Contains(got, "cache-threshold") != tc.want || checked != got {
+		got, checked := s.Condition().Unstored, kea.FindWarnings(t.Context(), kea.ServerConfig{Control: k.Asks()})
+		if strings.Contains(got, "cache-threshold") != tc.want || slices.Contains(checked, got) != (got != "") {
 			t.Errorf("%v: the agent says %q, the check %q", tc.members, got, checked)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/feed"
+	"github.com/leasehold/leasehold/feed/internal/condition"
 	"github.com/leasehold/leasehold/feed/kea/internal/control"
 	"github.com/leasehold/leasehold/feed/kea/internal/database"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
@@ -196,10 +197,7 @@ func (s *Server) Condition() feed.Condition {
 	if setup := s.kea.Setup(); setup != nil {
 		c.Unstored = setup.Unstored
 	}
-	problems := s.sender.Problems()
-	c.Trouble, c.Notice, c.NoRelayData, c.Away = problems.Summary(s.IPv4())
-	c.RelayNotice, c.OtherNotice = problems.NoticeParts()
-	return c
+	return condition.With(c, s.sender.Problems(), s.IPv4())
 }
 
 // IPv4 reports whether the source is known to follow Kea's DHCPv4 server. It is safe for concurrent use.

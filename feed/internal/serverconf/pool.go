@@ -52,12 +52,3 @@ func Pools(subnet netip.Prefix, ranges []Range) (pools []netip.Prefix, leftOut i
 	}
 	return pools, leftOut
 }
-
-// AddressPools returns the merged ranges for Link.AddressPools. It returns nil if there are more than binding.MaxLinkPools: with only some of its ranges,
-// the link would seem full too early.
-func AddressPools(ranges []Range) []Range {
-	if ranges = binding.MergeRanges(ranges); len(ranges) > binding.MaxLinkPools {
-		return nil
-	}
-	return ranges
-}

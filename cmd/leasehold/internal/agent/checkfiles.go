@@ -26,7 +26,7 @@ const checkTimeout = time.Minute
 // the databases.
 func CheckConfig(ctx context.Context, file string, sets []string) (config.Feeder, []config.Problem, error) {
 	f, warnings, err := config.LoadFeeder(file, sets)
-	warnings = append(warnings, slices.Concat(f.Absent(), f.Unseen(), f.Certificates(time.Now()))...)
+	warnings = append(warnings, slices.Concat(f.Absent(), f.Certificates(time.Now()))...)
 	if err != nil {
 		return f, warnings, err
 	}
@@ -43,8 +43,12 @@ func CheckConfig(ctx context.Context, file string, sets []string) (config.Feeder
 // are skipped: see config.Feeder.Absent.
 func CheckFiles(ctx context.Context, cfg *config.Feeder) (refused, warnings []config.Problem) {
 	for i, c := range cfg.Sources {
-		if key, err := checkLinks(c); err != nil {
-			warnings = append(warnings, config.Problem{Key: fmt.Sprintf("sources[%d].%s", i, key), Text: fmt.Sprintf("the agent will feed the leases without links: %v", err)})
+		key, parts, err := checkLinks(c)
+		if err != nil {
+			parts = []error{fmt.Errorf("the agent will feed the leases without links: %w", err)}
+		}
+		for _, part := range parts {
+			warnings = append(warnings, config.Problem{Key: fmt.Sprintf("sources[%d].%s", i, key), Text: part.Error()})
 		}
 		if key, err := checkOrphan(c); err != nil {
 			refused = append(refused, config.Problem{Key: fmt.Sprintf("sources[%d].%s", i, key), Text: err.Error()})
@@ -54,9 +58,9 @@ func CheckFiles(ctx context.Context, cfg *config.Feeder) (refused, warnings []co
 				refused = append(refused, config.Problem{Key: fmt.Sprintf("sources[%d].%s", i, key), Text: err.Error()})
 			}
 		}
-		unstored, err := checkKea(ctx, c.Kea)
-		if unstored != "" {
-			warnings = append(warnings, config.Problem{Key: fmt.Sprintf("sources[%d].kea", i), Text: unstored})
+		texts, err := checkKea(ctx, c.Kea)
+		for _, text := range texts {
+			warnings = append(warnings, config.Problem{Key: fmt.Sprintf("sources[%d].kea", i), Text: text})
 		}
 		if errors.Is(err, kea.ErrNoUpdates) {
 			problem := config.Problem{Key: fmt.Sprintf("sources[%d].kea.push", i), Text: err.Error()}
@@ -129,29 +133,30 @@ func mayExist(path string) bool {
 }
 
 // checkLinks reads the configuration file from which the agent takes a source's links. An error means that the agent would have no links.
-func checkLinks(c config.Source) (key string, err error) {
+func checkLinks(c config.Source) (key string, warnings []error, err error) {
 	switch {
 	case c.Kea != nil && mayExist(c.Kea.Config) && c.Kea.Control.URL == "": // with a control URL, the agent asks Kea for the links
-		_, _, err = kea.ReadConfig(c.Kea.Config)
-		return "kea.config", err
-	case c.ISC != nil && mayExist(c.ISC.Config):
-		if err = iscdhcp.CheckHosts(c.ISC.Config); errors.Is(err, iscdhcp.ErrFixedHosts) {
-			err = nil // config.Feeder.Unseen reports these hosts
+		links, _, err := kea.ReadConfig(c.Kea.Config) // checkKea has the warnings
+		if err != nil && len(links) > 0 {
+			return "kea.config", []error{fmt.Errorf("%s: %w", kea.OnlyLinks, err)}, nil
 		}
-		return "isc_dhcp.config", err
+		return "kea.config", nil, err
+	case c.ISC != nil && mayExist(c.ISC.Config):
+		warnings, err = iscdhcp.CheckConfig(c.ISC.Config)
+		return "isc_dhcp.config", warnings, err
 	case c.Dnsmasq != nil && mayExist(c.Dnsmasq.Config):
-		_, err = dnsmasq.ReadConfig(c.Dnsmasq.Config)
-		return "dnsmasq.config", err
+		warnings, err = dnsmasq.CheckConfig(c.Dnsmasq.Config)
+		return "dnsmasq.config", warnings, err
 	}
-	return "", nil
+	return "", nil, nil
 }
 
-// checkKea checks the settings of a Kea server. unstored is a warning if a setting lets clients hold more than Kea has stored. For a source with
+// checkKea checks the settings of a Kea server. warnings has what the agent would report about them. For a source with
 // push, err is kea.ErrNoUpdates if Kea is configured to send no lease updates. checkKea asks Kea only if Kea runs on this machine, because a
 // check of files must not wait for the network.
-func checkKea(ctx context.Context, c *config.Kea) (unstored string, err error) {
+func checkKea(ctx context.Context, c *config.Kea) (warnings []string, err error) {
 	if c == nil {
-		return "", nil
+		return nil, nil
 	}
 	var asked *kea.Control
 	if u, err := url.Parse(c.Control.URL); err == nil && c.Control.URL != "" && onThisMachine(u.Hostname()) {
@@ -162,11 +167,11 @@ func checkKea(ctx context.Context, c *config.Kea) (unstored string, err error) {
 	const patience = 5 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	unstored = kea.FindUnstored(ctx, kea.ServerConfig{Leases: c.Leases, KeaConfig: c.Config, Control: asked, IPv4: c.IPv4})
+	warnings = kea.FindWarnings(ctx, kea.ServerConfig{Leases: c.Leases, KeaConfig: c.Config, Control: asked, IPv4: c.IPv4})
 	if c.Push.Listen == "" {
-		return unstored, nil
+		return warnings, nil
 	}
-	return unstored, kea.CheckPush(ctx, asked, c.Config)
+	return warnings, kea.CheckPush(ctx, asked, c.Config)
 }
 
 // onThisMachine reports whether the host of a URL is an address of this machine. The URL of a unix socket has an empty host.

@@ -22,7 +22,9 @@ func TestCheckFilesSaysWhatTheAgentWould(t *testing.T) {
 	errtest.Must(t, err)
 	for name, text := range map[string]string{
 		"partly.csv": string(recorded) + "x,y\n", "words": "these are\nno leases\n", "empty": "", "dhcpd.leases": "authoring-byte-order little-endian;\n\n",
-		"uncached.conf": `{"Dhcp6": {"cache-max-age": 0, "subnet6": [{"id": 1, "subnet": "2001:db8::/64"}]}}`,
+		"uncached.conf": `{"Dhcp6": {"cache-max-age": 0, "store-extended-info": true, "subnet6": [{"id": 1, "subnet": "2001:db8::/64"}]}}`,
+		"inner.conf":    `{"Dhcp6": {"store-extended-info": true, "subnet6": [{"id": 1, "subnet": "2001:db8::/64", "store-extended-info": false}]}}`,
+		"twice.conf":    "on commit { a; }\non commit { b; } subnet6 2001:db8::/64 { range6 2001:db8::/96; }",
 		"broken.conf":   "subnet6 nonsense {", "dhcpd.conf": "subnet6 2001:db8::/64 { }\n",
 		"other.conf": `dhcpv6-lease-file-name "/var/other.leases"; subnet6 2001:db8::/64 { }`, "dnsmasq.conf": "dhcp-leasefile=/var/other.leases\ndhcp-range=192.0.2.8,192.0.2.9\n",
 		"dhcpd4.leases": "authoring-byte-order little-endian;\nlease 192.0.2.8 {\n binding state free;\n}\n", "dnsmasq.leases": "0 02:00:5e:00:53:01 192.0.2.8 * *\n",
@@ -36,6 +38,8 @@ func TestCheckFilesSaysWhatTheAgentWould(t *testing.T) {
 		"kea: {leases: kea-leases6.csv, config: words, control: {url: \"unix:/absent/socket\"}}": {},
 		"kea: {leases: partly.csv}":                                                              {warned: "records that cannot be used: 1"},
 		"kea: {leases: kea-leases6.csv, config: uncached.conf}":                                  {},
+		"kea: {leases: kea-leases6.csv, config: inner.conf}":                                     {warned: "relay data for subnet 2001:db8::/64"},
+		"isc_dhcp: {leases: dhcpd.leases, config: twice.conf}":                                   {warned: "twice.conf:2 replaces"},
 		"kea: {leases: absent}":                                                                  {},
 		"isc_dhcp: {leases: dhcpd.leases, config: dhcpd.conf}":                                   {},
 		"isc_dhcp: {leases: dhcpd.leases, config: other.conf}":                                   {refused: "dhcpd.leases, but dhcpd's configuration names /var/other.leases"},

@@ -8,7 +8,6 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/leasehold/leasehold/feed/iscdhcp"
 	"github.com/leasehold/leasehold/feed/kea"
 )
 
@@ -49,20 +48,6 @@ func (f *Feeder) Orphans() (out []Problem) {
 		}
 		if err := kea.CheckLeases(s.Kea.Leases, s.Kea.Config); errors.Is(err, kea.ErrOrphan) { // the agent logs other errors, and runs without links
 			out = append(out, Problem{Key: fmt.Sprintf("sources[%d].kea.leases", i), Text: err.Error()})
-		}
-	}
-	return out
-}
-
-// Unseen returns a warning for each dhcpd configuration file that has hosts with fixed addresses. The agent cannot send the leases of such
-// hosts. Only files on this machine are checked.
-func (f *Feeder) Unseen() (out []Problem) {
-	for i, s := range f.Sources {
-		if s.ISC == nil || s.ISC.Config == "" {
-			continue
-		}
-		if err := iscdhcp.CheckHosts(s.ISC.Config); errors.Is(err, iscdhcp.ErrFixedHosts) {
-			out = append(out, Problem{Key: fmt.Sprintf("sources[%d].isc_dhcp.config", i), Text: err.Error()})
 		}
 	}
 	return out

@@ -8,9 +8,11 @@ import (
 	"net/url"
 	"os"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/feed/internal/problem"
+	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/feed/kea/internal/input"
 	"github.com/leasehold/leasehold/feed/kea/internal/keaconfig"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
@@ -36,7 +38,6 @@ type LinkReader struct {
 	setup     input.Setup            // what the last read found about Kea's partners and lease times
 
 	Refusal string // why the last read could not get the links; empty: it got them, or has no input for them
-	Notice  string // the text of NoRelayData, as of the last read; empty: Kea stores relay data
 	logged  string // the last message of logChanges
 	warned  string // the last logged warnings about skipped parts
 	Last    struct {
@@ -104,11 +105,16 @@ func (s *LinkReader) Read(ctx context.Context) (links []binding.Link, known bool
 	text, err := keaconfig.OpenConfig(s.File)
 	if err == nil {
 		links, err = s.Parse(text)
+	} else if text != nil && s.Family != nil {
+		text.Want = s.Family.Get()
 	}
 	if err != nil {
 		s.Refusal = fmt.Sprintf("links are not updated, because Kea's configuration cannot be read: %v", err)
+		if links = text.OtherLinks(); len(links) > 0 {
+			s.Refusal = fmt.Sprintf("%s: %v", keaconfig.OnlyLinks, err)
+		}
 		s.logChanges(slog.LevelError, "cannot read Kea's configuration; keeping the links", "error", err)
-		return nil, false, nil
+		return links, false, nil
 	}
 	s.setup.Unstored = keaconfig.FindUnstored(text, s.Database, s.Leases, false)
 	if s.Database.Subnets {
@@ -119,12 +125,6 @@ func (s *LinkReader) Read(ctx context.Context) (links []binding.Link, known bool
 	return links, true, nil
 }
 
-// The notices for a DHCPv6 server and for a DHCPv4 server that do not store relay data.
-const (
-	noRelays   = `Kea does not store relay data: answers lack it, and queries by relay-id and remote-id find no leases (set "store-extended-info": true in its "Dhcp6")`
-	noOption82 = `Kea does not store option 82: answers lack it, and queries by relay-id and remote-id find no leases (set "store-extended-info": true in its "Dhcp4")`
-)
-
 // The subjects of problems that several readers of one Kea can find.
 const (
 	AboutAPI    = "Kea's command API"
@@ -133,18 +133,17 @@ const (
 
 // The problems that a LinkReader finds in Kea's configuration.
 var (
-	NoLinks     = problem.Problem{About: "Kea's subnets", Code: problem.Fault}
+	NoLinks     = problem.Problem{About: "Kea's subnets", Code: problem.Skipped}
+	Skipped     = problem.Problem{About: "parts of Kea's configuration", Code: problem.Skipped}
 	NoRelayData = problem.Problem{About: "Kea's relay data", Code: problem.NoRelayData}
 )
 
 // Report stores in set the problems that the last read found, and ends those that it did not find.
 func (s *LinkReader) Report(set *problem.Set) {
 	set.Put(NoLinks.With(s.Refusal))
-	set.Put(NoRelayData.With(s.Notice))
+	set.Put(Skipped.With(s.setup.Skipped))
+	set.Put(NoRelayData.With(s.setup.NoRelayData))
 }
-
-// recordsRelays matches a configuration in which Kea stores relay data, either globally or for a shared network or a subnet.
-var recordsRelays = regexp.MustCompile(`"store-extended-info"\s*:\s*true`)
 
 // ErrNoUpdates says that Kea's configuration turns off pushes. Kea's manual does so for servers that share a database.
 var ErrNoUpdates = errors.New(`Kea pushes no leases, because its HA hook has "send-lease-updates": false ` +
@@ -174,26 +173,22 @@ func (s *LinkReader) Parse(text *keaconfig.FlatConfig) ([]binding.Link, error) {
 			s.Logger.Warn("cannot use all of Kea's configuration", "place", w.Place, "reason", w.Reason)
 		}
 	}
-	notice := noRelays
-	if text.Server() == scan.IPv4 {
-		notice = noOption82
-	}
-	if recordsRelays.Match(text.Text) {
-		notice = ""
-	} else if s.Notice == "" {
+	notice := keaconfig.FindNoRelayData(text)
+	if notice != "" && notice != s.setup.NoRelayData {
 		s.Logger.Warn(notice)
 	}
-	s.Notice = notice
+	skipped := slices.DeleteFunc(warnings, func(w keaconfig.Warning) bool { return w.Loss == keaconfig.NoLoss })
 	s.Database, s.Reserved, s.NoUpdates = keaconfig.ReadDatabase(text), keaconfig.ReadReservations(text), sendsNoUpdates.Match(text.Text)
 	s.setup = input.Setup{Known: s.Database.Known, Partner: hasPartner.Match(text.Text), NoUpdates: s.NoUpdates, Name: keaconfig.ReadServerName(text),
 		Database: s.Database.Identify(s.Control.machineID()), LongestLease: keaconfig.LongestLease(text), NamesInterfaces: !listensOnAll.Match(text.Text),
-		Pairs: keaconfig.ReadPairs(text)}
+		Pairs: keaconfig.ReadPairs(text), NoRelayData: notice, Skipped: serverconf.Few(skipped, "; "),
+		LacksSubnets: slices.ContainsFunc(skipped, func(w keaconfig.Warning) bool { return w.Loss == keaconfig.Subnets })}
 	return links, nil
 }
 
 // Configuration asks Kea for its configuration.
 func (c *Control) Configuration(ctx context.Context) (*keaconfig.FlatConfig, error) {
-	const command = "config-get"
+	const command = keaconfig.Asked
 	r, err := c.Ask(ctx, command, nil)
 	if err != nil {
 		return nil, err

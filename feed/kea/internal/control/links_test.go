@@ -76,18 +76,18 @@ func manySubnets(n int) []any {
 	return subnets
 }
 
-// TestLinkThatCannotBeUsedCostsOnlyItself: Kea takes networks of any size.
-func TestLinkThatCannotBeUsedCostsOnlyItself(t *testing.T) {
+// TestLargeNetworkIsCut: Kea takes networks of any size.
+func TestLargeNetworkIsCut(t *testing.T) {
 	k := keatest.NewKea(t, map[string]any{
 		"subnet6":         []any{map[string]any{"id": 1, "subnet": "2001:db8:1::/64"}},
 		"shared-networks": []any{map[string]any{"name": "huge", "subnet6": manySubnets(1100)}},
 	})
 	k.Start()
 	links, warnings, err := linksOf(t, k.Asks())
-	if err != nil || len(links) != 1 || links[0].Label != "subnet 1" {
+	if err != nil || len(links) != 2 {
 		t.Errorf("links %v, error %v", keatest.LinkTexts(links), err)
 	}
-	if len(warnings) != 1 || !strings.Contains(warnings[0].Reason, "1100 prefixes") {
+	if len(warnings) != 2 || !strings.Contains(warnings[0].Reason, "1100 prefixes") {
 		t.Errorf("warnings %v", warnings)
 	}
 }
@@ -176,8 +176,8 @@ func TestKeaThatRecordsNoRelays(t *testing.T) {
 		if got := strings.Count(log.String(), "store-extended-info"); got != want {
 			t.Errorf("%s: told %d times, want %d:\n%s", config, got, want, log.String())
 		}
-		if got := strings.Count(s.Notice, "store-extended-info"); got != want {
-			t.Errorf("%s: notice %q", config, s.Notice)
+		if got := strings.Count(s.Setup().NoRelayData, "store-extended-info"); got != want {
+			t.Errorf("%s: notice %q", config, s.Setup().NoRelayData)
 		}
 	}
 }

@@ -154,7 +154,10 @@ type Setup struct {
 	Pairs    []keaconfig.Pair
 	Database uint64 // see feed.Proof; 0: the leases are in no SQL database
 
-	Unstored string // see feed.Condition
+	Unstored     string // see feed.Condition
+	NoRelayData  string // see keaconfig.FindNoRelayData
+	Skipped      string // the parts that the links lack, and the effect
+	LacksSubnets bool   // the links lack the ids of some subnets
 
 	LongestLease uint32 // see feed.Statement
 }

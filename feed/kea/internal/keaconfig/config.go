@@ -21,7 +21,29 @@ var ErrMeaning = errors.New("not a usable configuration")
 type Warning struct {
 	Place  Place
 	Reason string
+	Loss   Loss
 }
+
+// Loss says what the links lack because of a Warning.
+type Loss uint8
+
+// The kinds of Loss.
+const (
+	NoLoss  Loss = iota // no answer depends on the part
+	Part                // a prefix, a pool or a relay address
+	Subnets             // the ids of subnets, so a lease with an unknown id does not show that its subnet was deleted
+)
+
+// String returns the reason, after the place if that is in a file.
+func (w Warning) String() string {
+	if w.Place.File == Asked {
+		return w.Reason
+	}
+	return fmt.Sprintf("%v: %s", w.Place, w.Reason)
+}
+
+// Asked stands for the file of a configuration that Kea itself has returned. It is the name of that command.
+const Asked = "config-get"
 
 // ReadConfig reads the links that a Kea configuration file describes. A shared network is one link with the prefixes of all its subnets, labelled
 // "shared-network NAME". Any other subnet is a link labelled "subnet ID". The error is a *ConfigError, or the error of opening the file.
@@ -32,13 +54,13 @@ type Warning struct {
 // configuration is ignored.
 //
 // A subnet may have no id; Kea before 3.0 then assigns one. ReadConfig returns a Warning for such a subnet, and the link gets no name for it. A
-// link that exceeds the cluster's size limits is skipped, with a Warning.
+// link that exceeds the cluster's size limits is cut, with a Warning. If an included file cannot be read, ReadConfig returns the other links with the error.
 //
 // For the DHCPv4 server, each subnet is a link with its pools and without relays, even if the subnet is in a shared network.
 func ReadConfig(path string) ([]binding.Link, []Warning, error) {
 	text, err := OpenConfig(path)
 	if err != nil {
-		return nil, nil, err
+		return text.OtherLinks(), nil, err
 	}
 	return ReadLinks(text)
 }
@@ -50,6 +72,24 @@ func OpenConfig(path string) (*FlatConfig, error) {
 		return nil, fmt.Errorf("read Kea's configuration: %w", err)
 	}
 	return Flatten(path, source)
+}
+
+// OnlyLinks is the effect of an included file that cannot be read, if there are OtherLinks.
+const OnlyLinks = "a part of Kea's configuration cannot be read, so its links are missing, no link is removed, no IPv4 address is called unassigned, and Kea's settings are not checked"
+
+// OtherLinks returns the links that are known although Flatten could not read an included file. Nothing else of such a text may be used: the
+// file may have Kea's partner or database. f may be nil.
+func (f *FlatConfig) OtherLinks() []binding.Link {
+	if f == nil || f.unread == nil {
+		return nil
+	}
+	links, _, _ := ReadLinks(f) // the error of the include is the one to mend
+	if f.Server() == scan.IPv4 {
+		for i := range links {
+			links[i].Pools = nil // a partner that is not known may have given any address, so none is called unassigned
+		}
+	}
+	return links
 }
 
 // ReadLinks is ReadConfig for a configuration that was read already.
@@ -72,8 +112,9 @@ type configReader struct {
 	json     scan.Reader
 	links    []binding.Link
 	warnings []Warning
-	ids      map[uint32]int // maps each subnet id to the offset of its subnet in the text
-	labels   map[string]int // maps each label to the offset of its link in the text
+	warned   [Subnets + 1]int // by Loss
+	ids      map[uint32]int   // maps each subnet id to the offset of its subnet in the text
+	labels   map[string]int   // maps each label to the offset of its link in the text
 }
 
 // subnet has what one subnet of the configuration contributes to a link.
@@ -91,12 +132,12 @@ func (c *configReader) failAt(offset int, format string, args ...any) error {
 	return &scan.SyntaxError{Offset: offset, Err: fmt.Errorf("%w: "+format, append([]any{ErrMeaning}, args...)...)}
 }
 
-// maxWarnings limits the warnings about a configuration with many similar subnets.
+// maxWarnings limits the warnings of each Loss about a configuration with many similar subnets.
 const maxWarnings = 100
 
-func (c *configReader) warn(offset int, format string, args ...any) {
-	if len(c.warnings) < maxWarnings {
-		c.warnings = append(c.warnings, Warning{c.flat.place(offset), fmt.Sprintf(format, args...)})
+func (c *configReader) warn(offset int, loss Loss, format string, args ...any) {
+	if c.warned[loss]++; c.warned[loss] <= maxWarnings {
+		c.warnings = append(c.warnings, Warning{c.flat.place(offset), fmt.Sprintf(format, args...), loss})
 	}
 }
 
@@ -182,7 +223,7 @@ func (c *configReader) sharedNetwork() error {
 	case name == "":
 		return c.failAt(at, "a shared network without name")
 	case len(subnets) == 0:
-		c.warn(at, "shared network %q has no subnet", name)
+		c.warn(at, NoLoss, "shared network %q has no subnet", name)
 		return nil
 	}
 	for i := range subnets {
@@ -206,7 +247,7 @@ func (c *configReader) subnet() (subnet, error) {
 	case s.id == 0 && c.family == scan.IPv4: // an address is on the link of its subnet
 		return s, nil
 	case s.id == 0:
-		c.warn(at, "subnet %v has no \"id\": this matters only for leases outside of its prefix and its pd-pools", s.prefix)
+		c.warn(at, NoLoss, "subnet %v has no \"id\": this matters only for leases outside of its prefix and its pd-pools", s.prefix)
 		return s, nil
 	}
 	if other, used := c.ids[s.id]; used {
@@ -266,7 +307,7 @@ func (c *configReader) relay() (relays []netip.Addr, err error) {
 		case !ok:
 			return c.failAt(at, "relay address %q is not IPv6", scan.Clip(text))
 		case a.IsLinkLocalUnicast() || a.IsUnspecified() || a.IsMulticast() || a.IsLoopback() || a.Is4In6():
-			c.warn(at, "relay address %v is not global: no relay can use it as link-address", a)
+			c.warn(at, NoLoss, "relay address %v is not global: no relay can use it as link-address", a)
 		default:
 			relays = append(relays, a)
 		}
@@ -289,7 +330,7 @@ func (c *configReader) addLink(at int, label, title string, relays []netip.Addr,
 		}
 		l.Complete = l.Complete && !s.byInterfaceID
 		if err := serverconf.CheckPrefix(s.prefix); err != nil && len(subnets) > 1 {
-			c.warn(at, "subnet %v of %s is skipped: %v", s.prefix, label, err)
+			c.warn(at, Part, "subnet %v of %s is skipped, so a query by one of its addresses may miss leases: %v", s.prefix, label, err)
 		} else {
 			l.Prefixes = append(l.Prefixes, s.prefix)
 		}
@@ -297,19 +338,19 @@ func (c *configReader) addLink(at int, label, title string, relays []netip.Addr,
 			l.Names = append(l.Names, strconv.FormatUint(uint64(s.id), 10))
 		}
 	}
-	l.AddressPools = serverconf.AddressPools(l.AddressPools)
 	l.Prefixes = slices.Compact(slices.SortedFunc(slices.Values(l.Prefixes), netip.Prefix.Compare))
 	l.Relays = slices.Compact(slices.SortedFunc(slices.Values(relays), netip.Addr.Compare))
-	slices.SortFunc(l.Pools, netip.Prefix.Compare)
-	if l.Pools = slices.Compact(l.Pools); len(l.Pools) > binding.MaxLinkPools {
-		c.warn(at, "%s has %d pools of delegated prefixes: %d are skipped", label, len(l.Pools), len(l.Pools)-binding.MaxLinkPools)
-		l.Pools = l.Pools[:binding.MaxLinkPools]
+	ids, loss := len(l.Names), Part
+	skipped, ok := serverconf.Fit(&l)
+	if !ok || len(l.Names) < ids {
+		loss = Subnets
 	}
-	if err := l.Validate(); err != nil {
-		c.warn(at, "%s is skipped: %v", label, err)
-		return nil
+	for _, err := range skipped {
+		c.warn(at, loss, "%v", err)
 	}
-	c.links = append(c.links, l)
+	if ok {
+		c.links = append(c.links, l)
+	}
 	return nil
 }
 

@@ -2,6 +2,7 @@ package keaconfig
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"sort"
@@ -54,6 +55,7 @@ type FlatConfig struct {
 	path   string // the path of the main configuration file
 
 	includes int
+	unread   error // about the first included file that could not be read
 }
 
 // piece is a contiguous part of the text that comes from one file.
@@ -65,10 +67,11 @@ type piece struct {
 }
 
 // Flatten makes one text of Kea's configuration file and those that it includes. Includes with a relative name are looked up
-// as by serverconf.FindInclude. The error is a *ConfigError.
+// as by serverconf.FindInclude. The error is a *ConfigError. After an error, only OtherLinks may be called.
 func Flatten(path string, source []byte) (*FlatConfig, error) {
 	f := &FlatConfig{path: path}
-	return f, f.add(path, source, 0)
+	err := f.add(path, source, 0)
+	return f, cmp.Or(f.unread, err)
 }
 
 // Plain returns a FlatConfig for plain JSON. name takes the place of the file in errors.
@@ -90,6 +93,9 @@ func (f *FlatConfig) add(file string, source []byte, depth int) error {
 		switch c := rest[0]; {
 		case c == '"':
 			n = stringLength(rest)
+		case c == ',' && f.unread != nil: // the element before it may be missing
+			before := bytes.TrimSpace(f.Text)
+			blank = len(before) > 0 && bytes.IndexByte([]byte(",[{"), before[len(before)-1]) >= 0
 		case c == '#', bytes.HasPrefix(rest, []byte("//")):
 			line, _, _ := bytes.Cut(rest, []byte{'\n'})
 			n, blank = len(line), true
@@ -159,14 +165,25 @@ func (f *FlatConfig) include(file string, source []byte, at, depth int) (int, er
 		return fail("more than %d in all", maxIncludes)
 	}
 	path, err := serverconf.FindInclude(string(name[1:len(name)-1]), f.path)
-	if err != nil {
-		return fail("%w", err)
+	var included []byte
+	if err == nil {
+		included, err = readConfigFile(path)
 	}
-	included, err := readConfigFile(path)
+	length := len("<?") + len(mark) + len("?>")
 	if err != nil {
-		return fail("%w", err)
+		_, err = fail("%w", err)
+		f.leaveOut(err)
+		return length, nil
 	}
-	return len("<?") + len(mark) + len("?>"), f.add(path, included, depth+1)
+	return length, f.add(path, included, depth+1)
+}
+
+// leaveOut notes an included file that cannot be read. If the file is the value of a key, the key is left out too, so that the rest is JSON.
+func (f *FlatConfig) leaveOut(err error) {
+	f.unread = cmp.Or(f.unread, err)
+	if key, is := bytes.CutSuffix(bytes.TrimRight(f.Text, " \t\r\n"), []byte(":")); is {
+		blankOut(f.Text[bytes.LastIndexAny(key, ",{")+1:])
+	}
 }
 
 // place returns the file, line and column of an offset in the text.

@@ -49,6 +49,6 @@ func (c *configReader) sharedNetwork4() error {
 func (c *configReader) finish4(at int, s *subnet) {
 	var leftOut int
 	if s.pools, leftOut = serverconf.Pools(s.prefix, s.ranges); leftOut > 0 {
-		c.warn(at, "subnet %v has too many pools: the free addresses of the %d smallest parts are reported as unknown", s.prefix, leftOut)
+		c.warn(at, Part, "subnet %v has too many pools: the free addresses of the %d smallest parts are reported as unknown", s.prefix, leftOut)
 	}
 }

@@ -25,7 +25,7 @@ func (c *configReader) pools() (pools []netip.Prefix, err error) {
 		a, _ := scan.ParseAddr([]byte(prefix))
 		p, err := a.Prefix(int(length))
 		if err != nil || serverconf.CheckPrefix(p) != nil {
-			c.warn(at, "a pool of delegated prefixes without a usable prefix and prefix-len")
+			c.warn(at, Part, "the pool %.60q has no usable prefix and prefix-len, so %s", prefix, serverconf.NoPrefixPool)
 			return nil
 		}
 		pools = append(pools, p)
@@ -47,7 +47,7 @@ func (c *configReader) ranges() (ranges []serverconf.Range, err error) {
 			return err
 		}
 		if r, err := parse(plainPrefix(text)); err != nil {
-			c.warn(at, "a pool is skipped: %v", err)
+			c.warn(at, Part, "a pool is skipped, so %s: %v", serverconf.NoRange, err)
 		} else {
 			ranges = append(ranges, r)
 		}

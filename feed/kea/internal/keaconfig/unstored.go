@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"io"
 	"os"
-	"strconv"
 
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
@@ -34,11 +33,9 @@ func FindUnstored(text *FlatConfig, d Database, leases string, asked bool) strin
 	case d.family == scan.IPv4:
 		return ""
 	}
-	var server cacheScope
-	r := &scan.Reader{Src: text.Text, Trailing: true, Octets: true}
-	_ = readMembers(r, scan.Members{"Dhcp6": func() error { return server.read(r) }}) // Kea does not start with such an error
+	server := readScopes(text)
 	if d.Subnets && !asked {
-		server.inner = append(server.inner, cacheScope{subnet: true})
+		server.inner = append(server.inner, scope{subnet: true})
 	}
 	own, _ := d.file()
 	switch {
@@ -66,49 +63,9 @@ func hasPoolID(leases string) bool {
 	return bytes.Contains(header, []byte("pool_id"))
 }
 
-// limit is the setting of "cache-threshold" or "cache-max-age" in one scope: unset, off (zero) or on (above zero).
-type limit uint8
-
-const (
-	unset limit = iota
-	off
-	on
-)
-
-// cacheScope has the lease cache settings of the server, of a shared network or of a subnet.
-type cacheScope struct {
-	threshold, maxAge limit
-	subnet            bool
-	inner             []cacheScope
-}
-
-func (s *cacheScope) read(r *scan.Reader) error {
-	number := func(to *limit) func() error {
-		return func() error {
-			from := r.Offset()
-			err := r.Skip()
-			if n, bad := strconv.ParseFloat(string(r.Src[from:r.Pos]), 64); bad == nil {
-				if *to = off; n > 0 {
-					*to = on
-				}
-			}
-			return err
-		}
-	}
-	scopes := func(subnet bool) func() error {
-		return func() error {
-			return r.Array(func() error {
-				s.inner = append(s.inner, cacheScope{subnet: subnet})
-				return s.inner[len(s.inner)-1].read(r)
-			})
-		}
-	}
-	return readMembers(r, scan.Members{"cache-threshold": number(&s.threshold), "cache-max-age": number(&s.maxAge), "subnet6": scopes(true), "shared-networks": scopes(false)})
-}
-
 // caches reports whether any subnet in the scope uses the lease cache. The arguments are the limits that the scope inherits. A subnet uses the cache if
 // at least one limit is on and neither limit is off.
-func (s *cacheScope) caches(threshold, maxAge limit) bool {
+func (s *scope) caches(threshold, maxAge setting) bool {
 	threshold, maxAge = cmp.Or(s.threshold, threshold), cmp.Or(s.maxAge, maxAge)
 	for i := range s.inner {
 		if s.inner[i].caches(threshold, maxAge) {

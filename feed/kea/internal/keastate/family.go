@@ -27,7 +27,7 @@ func (s *State) ReadFamily() {
 	}
 	config, err := keaconfig.OpenConfig(s.ConfigFile)
 	switch {
-	case err != nil:
+	case err != nil && config.OtherLinks() == nil:
 	case s.Control != nil:
 		s.Control.Prefer.Set(config.Server())
 	case s.LeaseFile == "":

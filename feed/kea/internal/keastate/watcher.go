@@ -3,6 +3,7 @@ package keastate
 import (
 	"context"
 	"crypto/sha256"
+	"fmt"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -100,7 +101,7 @@ func (w *LinkWatcher) ReadFile() (text *keaconfig.FlatConfig, changed bool) {
 	before := w.hash
 	text, err := keaconfig.OpenConfig(w.kea.ConfigFile)
 	if err != nil {
-		text, w.hash = nil, sha256.Sum256([]byte(err.Error()))
+		text, w.hash = nil, sha256.Sum256(fmt.Append(nil, err, text.OtherLinks()))
 	} else {
 		w.hash = sha256.Sum256(text.Text)
 	}

@@ -187,8 +187,8 @@ func TestKeaConfigurationIsReadAgain(t *testing.T) {
 				}
 				return nil
 			})
-			if err != nil || (w.Problems().Trouble() != "") != step.trouble || (w.Problems().Notice() != "") != step.notice {
-				t.Errorf("%s, step %d: trouble %q, notice %q, error %v", name, i, w.Problems().Trouble(), w.Problems().Notice(), err)
+			if err != nil || (w.Problems().Skipped() != "") != step.trouble || (w.Problems().Notice() != "") != step.notice {
+				t.Errorf("%s, step %d: skipped %q, notice %q, error %v", name, i, w.Problems().Skipped(), w.Problems().Notice(), err)
 			}
 			if again := w.poll(t.Context()); again {
 				t.Errorf("%s, step %d: a statement is due although nothing changed", name, i)

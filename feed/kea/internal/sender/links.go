@@ -28,6 +28,7 @@ func (r *Run) sendConfiguredLinks(ctx context.Context) error {
 	r.convert.newSubnet, r.linksSent, r.progress.setup = false, true, r.links.Setup()
 	r.Kea.NoteSetup(r.progress.setup)
 	r.Service.Leases.Begin(links, false, false, r.Kea.Now())
+	r.links.Report(&r.configured)
 	r.pushesOff.Store(r.links.NoUpdates)
 	if err := r.convert.sendLinks(ctx, links); err != nil {
 		return err

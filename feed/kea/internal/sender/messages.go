@@ -70,8 +70,9 @@ func (r *Run) beginResync(ctx context.Context, from merge.Role, b *input.Begin, 
 	}
 	if r.Merge.BeginResync(plan) {
 		r.lostAtBegin = r.Report.LostPushes.Load()
-		r.strays.Begin(b.Links, b.AllLinks && b.Database == 0, b.Reserved) // another Kea of a database may have further subnets
-		r.Service.Leases.Begin(b.Links, b.AllLinks, b.Database != 0 || b.Setup.Database != 0, now.Add(r.Kea.Clock.Correction()))
+		all := b.AllLinks && !b.Setup.LacksSubnets
+		r.strays.Begin(b.Links, all && b.Database == 0, b.Reserved) // another Kea of a database may have further subnets
+		r.Service.Leases.Begin(b.Links, all, b.Database != 0 || b.Setup.Database != 0, now.Add(r.Kea.Clock.Correction()))
 	}
 	var err error
 	if plan.Begin {

@@ -55,13 +55,14 @@ type Sender struct {
 	overwritten map[input.LeaseID]bool // the last input.Begin.Overwritten that had any
 	cached      map[netip.Prefix]cachedLease
 
-	strays    strays.Counter
-	repaired  atomic.Uint64 // the number of lost pushes when the last complete resync began
-	pushesOff atomic.Bool   // Kea's configuration file turns off the pushes, which are the only input
-	current   atomic.Pointer[Run]
-	lastLook  atomic.Pointer[time.Time]
-	lastLate  atomic.Pointer[time.Time] // when a query last waited for a list in vain
-	hurried   time.Time                 // when a look last brought a list forward; only Look uses it
+	strays     strays.Counter
+	repaired   atomic.Uint64 // the number of lost pushes when the last complete resync began
+	pushesOff  atomic.Bool   // Kea's configuration file turns off the pushes, which are the only input
+	configured problem.Set   // of Kea's configuration, if no input reads it
+	current    atomic.Pointer[Run]
+	lastLook   atomic.Pointer[time.Time]
+	lastLate   atomic.Pointer[time.Time] // when a query last waited for a list in vain
+	hurried    time.Time                 // when a look last brought a list forward; only Look uses it
 }
 
 // New returns a Sender. It starts nothing.
@@ -122,5 +123,5 @@ func (s *Sender) Problems() (l problem.List) {
 	if late := s.lastLate.Load(); !s.Roles.Journal && late != nil && time.Since(*late) < time.Minute {
 		l = l.Add(listLate)
 	}
-	return l.Add(s.Kea.Problems()...).Add(s.strays.Problem()).Add(s.Pusher.Problems()...)
+	return l.Add(s.configured.List()...).Add(s.Kea.Problems()...).Add(s.strays.Problem()).Add(s.Pusher.Problems()...)
 }
