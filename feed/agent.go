@@ -172,6 +172,8 @@ func (a *Agent) handleSessionError(ctx context.Context, w *window, err error, we
 		return fmt.Errorf("%w: %w: %s", ErrRefused, ErrOtherFamily, trimGRPCPrefix(trimGRPCPrefix(err.Error()))) // the node wraps a status in another
 	case refusedFor(err, ingestv1.RefusalHasAgent):
 		return fmt.Errorf("%w: %s", ErrRefused, trimGRPCPrefix(trimGRPCPrefix(err.Error())))
+	case code == codes.PermissionDenied && a.config.FailIfDenied:
+		return fmt.Errorf("%w: %s", ErrDenied, trimGRPCPrefix(err.Error()))
 	case code == codes.InvalidArgument && !welcomed:
 		return fmt.Errorf("%w: %w", ErrRefused, err)
 	case code == codes.InvalidArgument && w.inFlight() > 0:

@@ -25,6 +25,9 @@ const (
 // ErrConfig is wrapped by every error about an invalid configuration.
 var ErrConfig = errors.New("feed configuration")
 
+// ErrDenied is wrapped when a node does not let the agent's certificate feed the source: see Config.FailIfDenied.
+var ErrDenied = errors.New("the certificate may not send these leases")
+
 // Config has the source's name, the cluster's addresses and the limits of an Agent. A zero field takes its value from DefaultConfig.
 type Config struct {
 	Source      string            // name of the DHCP server, or of a pair that shares its leases; 1 to 255 octets
@@ -47,6 +50,7 @@ type Config struct {
 	Linger        time.Duration // how long pending changes may still be sent after ctx has ended
 	ReportEvery   time.Duration // interval of the agent's reports to the cluster; at most a second for an IPv4 source
 	GiveUp        time.Duration // Run returns ErrGaveUp when nothing was acknowledged for this time; 0: never
+	FailIfDenied  bool          // Run returns ErrDenied if the certificate may not feed the source; false: the agent waits for another one
 
 	Epoch func() uint64 // returns the number of a new epoch, never 0; nil: a random number
 

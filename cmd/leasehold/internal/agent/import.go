@@ -22,6 +22,7 @@ import (
 	"github.com/leasehold/leasehold/feed/dnsmasq"
 	"github.com/leasehold/leasehold/feed/kea"
 	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/shell"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -165,13 +166,18 @@ func RunCommand(ctx context.Context, flag *cli.NodesFlag, c feed.Config, s feed.
 	if credentials == nil {
 		return RunAgent(ctx, c, s)
 	}
-	c.DialOptions = Dial(credentials)
+	c.DialOptions, c.FailIfDenied = Dial(credentials), true
 	feeding, end := context.WithCancel(ctx)
 	var reading sync.WaitGroup
 	reading.Go(func() { _ = credentials.Run(feeding) }) // it returns only when the context ends
 	defer reading.Wait()
 	defer end()
-	return RunAgent(ctx, c, s)
+	agent, err := RunAgent(ctx, c, s)
+	if errors.Is(err, feed.ErrDenied) {
+		err = fmt.Errorf("%w\nThis command has shown %s. Make a feeder's certificate on the machine with the cluster's authority: %s\n"+
+			"Then name it with --cluster-cert, --cluster-key and --cluster-ca", err, flag.Identity.Certificate, shell.Command("leasehold tls feeder %s", c.Source))
+	}
+	return agent, err
 }
 
 // giveUpAdvice returns a sentence on how long a command waits for a node, or how the user can end it.
