@@ -33,7 +33,8 @@ func Command() *cobra.Command {
 		Use:   "doctor",
 		Short: "Troubleshoot: find out what is wrong, and what to do",
 		Long: "Report what is wrong with the cluster, its sources and its relays: what it means for customers, and what to type. It needs no\n" +
-			"quorum. On the machine of a node or an agent it also checks that machine, even if nothing runs.\n\n" +
+			"quorum. On the machine of a node or an agent it also checks that machine, even if nothing runs. On the machine of the\n" +
+			"archive it asks the archive's cluster, unless another is named.\n\n" +
 			"On a router with /etc/leasehold/routes.yaml it asks the servers as `leasehold routes` does, and checks the routes, where the kernel\n" +
 			"would send packets, the interfaces and the relay's port, but no packet filters. There it asks a cluster only if one is named.\n\n" +
 			"Exit status: 0 if nothing is critical, 1 if something is, 2 if it could not ask the cluster.",
@@ -83,13 +84,15 @@ func (e *examination) addNotChecked(subject, what, why string) {
 func examine(ctx context.Context, call *cli.AdminCall, last bool) *examination {
 	e := examination{last: last}
 	router := e.checkRouter(ctx, router.ConfigFile())
-	example := router && isPackagedExample(cli.NodeFile()) // the package installs this file, and a router does not need it
-	e.routerOnly = router && (call.Flag.Unnamed() != "" || example && call.Flag.OwnNode())
+	example := isPackagedExample(cli.NodeFile()) // the package installs this file, and a router or an archive does not need it
+	isNamed := call.Flag.Unnamed() == "" && !(example && call.Flag.OwnNode())
+	archive := useArchive(call.Flag, archiveFile, isNamed)
+	e.routerOnly = router && !archive && !isNamed
 	var err error
 	if !e.routerOnly {
 		e.overview, err = nodeclient.GetOverview(ctx, call, 0)
 	}
-	if !example {
+	if !example || !router && !archive {
 		e.checkNode(ctx, cli.NodeFile())
 	}
 	e.checkAgent(ctx, cli.AgentFile())

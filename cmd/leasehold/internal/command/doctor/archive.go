@@ -1,0 +1,24 @@
+package doctor
+
+import (
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/cli"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
+)
+
+// archiveFile has the nodes and the certificate of the unit leasehold-archive.
+const archiveFile = "/etc/leasehold-archive/leasehold/client.yaml"
+
+// useArchive reports whether this machine has an archive, whose client.yaml is file. If no cluster is named for the command, it then asks that of the archive.
+func useArchive(flag *cli.NodesFlag, file string, isNamed bool) bool {
+	client, err := config.LoadClient(file)
+	if err != nil || len(client.Cluster) == 0 { // the archive's log has the error
+		return false
+	}
+	if !isNamed {
+		*flag.Nodes, flag.From = client.Cluster, file
+		if flag.Identity == (config.Identity{}) {
+			flag.Identity = client.TLS
+		}
+	}
+	return true
+}
