@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
 // Status is the state of an agent, for the operator and for metrics.
@@ -190,6 +192,8 @@ func (s *agentStatus) setCondition(c Condition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	changed := s.condition.Trouble != c.Trouble || s.condition.Notice != c.Notice || s.condition.Unstored != c.Unstored || s.condition.Away != c.Away
+	isSame := func(a, b *ingestv1.Problem) bool { return a.GetCode() == b.GetCode() && a.GetLink() == b.GetLink() }
+	changed = changed || !slices.EqualFunc(s.condition.serviceProblems(), c.serviceProblems(), isSame)
 	s.condition = c
 	if changed {
 		s.notify()

@@ -1,10 +1,12 @@
 package feed
 
 import (
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/fsm/binding"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -38,7 +40,12 @@ func (s *subnets) note(c *ingestv1.Change) {
 	for _, p := range l.GetPrefixes() {
 		names = append(names, "subnet "+p)
 	}
-	for _, p := range slices.Concat(l.GetPools(), l.GetAddressPools()) {
+	var pools []netip.Prefix
+	for _, text := range l.GetPools() {
+		pools, _ = binding.AppendPool(pools, text) // the cluster refuses a link with a wrong pool
+	}
+	slices.SortFunc(pools, netip.Prefix.Compare)
+	for _, p := range append(binding.FormatPools(pools), l.GetAddressPools()...) {
 		names = append(names, "pool "+p)
 	}
 	for _, id := range l.GetNames() { // Kea refuses a lease of its partner with an id that it does not have for that subnet

@@ -132,3 +132,22 @@ func TestACommandsListWipesNoSourceOfAnAgent(t *testing.T) {
 		}
 	}
 }
+
+func TestNewLeaderKnowsOfAgentsThatWereGone(t *testing.T) {
+	for name, tc := range map[string]struct {
+		before, since time.Duration // the age of the newest proof, at the follower and at the new leader
+		isListed      bool
+	}{
+		"it went with the leader":     {0, 8 * time.Second, false},
+		"it went before the leader":   {5 * time.Second, 8 * time.Second, true},
+		"all nodes were down as well": {0, time.Hour, true},
+	} {
+		r := newReports(slog.New(slog.DiscardHandler), nil)
+		r.noteSilence(map[string]time.Duration{"kea": tc.before}, false)
+		r.noteSilence(map[string]time.Duration{"kea": tc.since}, true)
+		r.miss(map[string][]string{"kea": {"host"}})
+		if all := r.list(); (len(all) == 1 && time.Since(all[0].Received) >= tc.since) != tc.isListed {
+			t.Errorf("%s: %v", name, all)
+		}
+	}
+}

@@ -35,7 +35,7 @@ func takeSubnets(r *ingestv1.Report, now time.Time) subnets {
 // It returns nil if the other agent is not that of its partner.
 func (r *Report) SubnetsBeyond(other *Report, now time.Time) (names []string) {
 	isKnown := func(x *Report) bool {
-		isWhole := !slices.ContainsFunc(x.Report.GetProblems(), func(p *ingestv1.Problem) bool { return p.GetCode() == "skipped" })
+		isWhole := !slices.ContainsFunc(x.Report.GetProblems(), func(p *ingestv1.Problem) bool { return p.GetCode() == ingestv1.ProblemSkipped })
 		return x.Connected && isWhole && len(x.subnets.names) > 0 && now.Sub(x.subnets.changed) >= subnetsGrace
 	}
 	isShared := func(own *ingestv1.Relationship) bool {

@@ -2128,8 +2128,10 @@ type LeaseCounts struct {
 	// The same statistics for IPv4 leases; absent if there are no IPv4 leases. For IPv4, relay data means option 82. The fields above
 	// count only IPv6 leases, except for the field falls, which covers both families.
 	Ipv4          *LeaseCounts      `protobuf:"bytes,11,opt,name=ipv4,proto3" json:"ipv4,omitempty"`
-	LinkPools     []*PoolCount      `protobuf:"bytes,12,rep,name=link_pools,json=linkPools,proto3" json:"link_pools,omitempty"` // the 100 fullest entries of all links' pool_use, of both families, the fullest first
-	Unshared      []*UnsharedLeases `protobuf:"bytes,13,rep,name=unshared,proto3" json:"unshared,omitempty"`                    // of both families
+	LinkPools     []*PoolCount      `protobuf:"bytes,12,rep,name=link_pools,json=linkPools,proto3" json:"link_pools,omitempty"`       // the 100 fullest entries of all links' pool_use, of both families, the fullest first
+	Unshared      []*UnsharedLeases `protobuf:"bytes,13,rep,name=unshared,proto3" json:"unshared,omitempty"`                          // of both families
+	Nested        uint64            `protobuf:"varint,14,opt,name=nested,proto3" json:"nested,omitempty"`                             // delegated prefixes that lie in one that the same source has given to another client
+	NestedLinks   []string          `protobuf:"bytes,15,rep,name=nested_links,json=nestedLinks,proto3" json:"nested_links,omitempty"` // their links, at most 20
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2251,6 +2253,20 @@ func (x *LeaseCounts) GetLinkPools() []*PoolCount {
 func (x *LeaseCounts) GetUnshared() []*UnsharedLeases {
 	if x != nil {
 		return x.Unshared
+	}
+	return nil
+}
+
+func (x *LeaseCounts) GetNested() uint64 {
+	if x != nil {
+		return x.Nested
+	}
+	return 0
+}
+
+func (x *LeaseCounts) GetNestedLinks() []string {
+	if x != nil {
+		return x.NestedLinks
 	}
 	return nil
 }
@@ -2921,7 +2937,7 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x06SHARED\x10\x0e\x12\t\n" +
 	"\x05MOVED\x10\x0f\x12\x0f\n" +
 	"\vCERTIFICATE\x10\x10\x12\f\n" +
-	"\bNO_ROUTE\x10\x11\"\x98\x05\n" +
+	"\bNO_ROUTE\x10\x11\"\xd3\x05\n" +
 	"\vLeaseCounts\x12\x16\n" +
 	"\x06leases\x18\x01 \x01(\x04R\x06leases\x12,\n" +
 	"\x12without_relay_data\x18\x02 \x01(\x04R\x10withoutRelayData\x12;\n" +
@@ -2938,7 +2954,9 @@ const file_admin_v1_relays_proto_rawDesc = "" +
 	"\x04ipv4\x18\v \x01(\v2\x1f.leasehold.admin.v1.LeaseCountsR\x04ipv4\x12<\n" +
 	"\n" +
 	"link_pools\x18\f \x03(\v2\x1d.leasehold.admin.v1.PoolCountR\tlinkPools\x12>\n" +
-	"\bunshared\x18\r \x03(\v2\".leasehold.admin.v1.UnsharedLeasesR\bunshared\"\xa5\x01\n" +
+	"\bunshared\x18\r \x03(\v2\".leasehold.admin.v1.UnsharedLeasesR\bunshared\x12\x16\n" +
+	"\x06nested\x18\x0e \x01(\x04R\x06nested\x12!\n" +
+	"\fnested_links\x18\x0f \x03(\tR\vnestedLinks\"\xa5\x01\n" +
 	"\x0eUnsharedLeases\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x14\n" +
 	"\x05agent\x18\x02 \x01(\tR\x05agent\x12\x16\n" +

@@ -1727,7 +1727,7 @@ func (x *Report) GetSubnets() *Subnets {
 // Subnets lets the leader compare the servers of a pair.
 type Subnets struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Names         []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`               // sorted, such as "pool 192.0.2.0/25"; none if there are more than 30,000
+	Names         []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`               // sorted, such as "subnet 192.0.2.0/25"; none if there are more than 30,000
 	AgeMs         uint64                 `protobuf:"varint,2,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // time since they changed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

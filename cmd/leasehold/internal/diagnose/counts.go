@@ -32,6 +32,12 @@ func countRules() []Rule {
 		Effect: "These customers are offline, or relays no longer learn their routes.",
 		Cure:   "Look whether clients still reach the DHCP server, and whether its agent runs.", Commands: []string{"leasehold sources"},
 	}, {
+		ID: "prefixes-nested", About: Cluster, Severity: Warning, Alert: 5 * time.Minute, Find: prefixesNested,
+		Means:  "A DHCP server has delegated a prefix that lies in another customer's, as Kea 3 does after `delegated-len` has changed.",
+		Effect: "Packets for a part of one customer's prefix go to another customer.",
+		Cure: "Give the pool its former `delegated-len`, and use a new pool for the new length. " +
+			"Then make the customers with the longer prefixes ask for new ones.", Commands: []string{"leasehold links"},
+	}, {
 		ID: PoolFull, About: Pool, Severity: Warning, Alert: 30 * time.Minute, Find: poolFull,
 		Means:  "90 % of a link's IPv4 addresses, IPv6 addresses or prefixes are leased or declined, in all its pools together. It is critical when none is left.",
 		Effect: "When none is left, new customers on this link get no lease.",
@@ -109,6 +115,15 @@ func leasesWithoutRelayData(o *adminv1.Overview) (out []*Finding) {
 		f.Severity = Note
 	}
 	return append(out, f)
+}
+
+func prefixesNested(o *adminv1.Overview) []*Finding {
+	c := o.GetRelays().GetCounts()
+	if c.GetNested() == 0 {
+		return nil
+	}
+	return []*Finding{{Title: "Prefixes lie in those of other customers", Customers: c.GetNested(),
+		Evidence: formatLeases(c.GetNested()) + ", on " + formatNames(c.GetNestedLinks(), len(c.GetNestedLinks()))}}
 }
 
 func leasesFalling(o *adminv1.Overview) (out []*Finding) {

@@ -68,6 +68,12 @@ func TestFindingsAboutRelationships(t *testing.T) {
 	)
 	standby, takenOver := agent("b", side("a/b", hotStandby, alone)), agent("b", side("a/b", partnerDown, `scopes: "a"`+alone))
 	givesLeases := agent("b", side("a/b", partnerDown, `scopes: "a" partner_state: "syncing" disabled_by: "ha"`+long))
+	const settled = normal + ` normal_ms: 60000`
+	reader := func(more string) string { return agent("b", "reads_changes: true", side("a/b", hotStandby, more)) }
+	lacking := func(more string) string {
+		return agent("a", `unshared {partner: "b" names: "subnet S" count: 7}`, side("a/b", hotStandby, more))
+	}
+	const counts = `status {clock_ms: 100000} relays {counts {unshared {source: "k" agent: "a" leases: 3 links: "L" complete_ms: 99000}}} `
 	hub := func(first string) string { return agent("h", first, side("c/h2", hotStandby, normal)) }
 	for name, tc := range map[string]struct{ agents, id, text string }{
 		"only an agent is away":      {gone + agent("b", side("a/b", hotStandby, normal)), "", ""},
@@ -87,11 +93,16 @@ func TestFindingsAboutRelationships(t *testing.T) {
 		"no updates":                 {gone + agent("b", side("a/b", hotStandby, `sends_no_leases: true`+normal)), PairDegraded, "send-lease-updates"},
 		"a branch fails":             {gone + hub(side("a/h1", hotStandby, alone)), PairNotServing, "Send no command to h"},
 		"another one is announced":   {announced + `agents {instance: "d"}` + hub(side("d/h1", partnerDown, `partner: "d" scopes: "d"`+alone)), PairDegraded, "d/h1"},
+		"no sync":                    {gone + agent("b", side("a/b", hotStandby, `syncs_no_leases: true`+normal)), "pair-differs", `b has "sync-leases": false`},
+		"a subnet at one server":     {lacking(normal) + agent("b", side("a/b", hotStandby, normal)), "pair-differs", "b lacks what a has: subnet S and 6 more"},
+		"leases at one server":       {agent("a", side("a/b", hotStandby, settled)) + reader(settled), "pair-differs", "b lacks 3 leases of a, on L"},
+		"they were just synced":      {agent("a", side("a/b", hotStandby, settled)) + reader(normal+` normal_ms: 5000`), "", ""},
+		"only pushes are read":       {agent("a", side("a/b", hotStandby, settled)) + agent("b", side("a/b", hotStandby, settled)), "", ""},
 		"a primary with its backup":  {agent("a", `relationships {mode: "passive-backup" state: "passive-backup" scopes: "a"}`) + agent("b", backup), "", ""},
 		"only the backup is left":    {announced + agent("b", backup), PairNotServing, "Start a."},
 	} {
 		var o adminv1.Overview
-		errtest.Must(t, prototext.Unmarshal([]byte(`sources {sources {name: "k" `+tc.agents+`}}`), &o))
+		errtest.Must(t, prototext.Unmarshal([]byte(counts+`sources {sources {name: "k" `+tc.agents+`}}`), &o))
 		var id, text string
 		for _, f := range Find(&o) {
 			if strings.HasPrefix(f.GetId(), "pair-") {

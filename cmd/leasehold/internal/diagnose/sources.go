@@ -188,9 +188,9 @@ func sourceRules() []Rule {
 		Cure:   `The agent's log names each record after "cannot use", and each change after "was refused". On the agent's machine:`, Commands: []string{"journalctl -u leasehold-feed -p warning"},
 	}, {
 		ID: SourceNoRelayData, About: Source, Severity: Warning, Alert: time.Hour, Find: findAgentProblems("The DHCP server of %s stores no relay data", ingestv1.ProblemNoRelayData),
-		Means:  "Kea does not record through which relay a client came.",
-		Effect: "Queries by relay-id and remote-id find none of its leases, and relays do not learn a client's port.",
-		Cure:   `Set "store-extended-info": true in Kea's "Dhcp6" or "Dhcp4", and reload Kea. Each lease gets its relay data when the client renews.`,
+		Means:  "The configuration of a DHCP server does not store through which relay a client came, in some or all subnets.",
+		Effect: "Queries by relay-id and remote-id miss these leases, and relays do not learn a client's port.",
+		Cure:   "Change the place that the agent names, and reload or restart the server. Each lease gets its relay data when the client renews.",
 	}, {
 		ID: "source-skipped", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: findAgentProblems("A part of the DHCP configuration of %s is not in use", ingestv1.ProblemSkipped),
 		Means:  "An agent cannot read a part of its server's configuration, a link is larger than the cluster's limits, or one block `on commit` of ISC dhcpd replaces another.",

@@ -234,8 +234,8 @@ spec:
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-no-relay-data\"})"
           for: 3600s
           annotations:
-            summary: "{{ $labels.subject }}: Kea does not record through which relay a client came."
-            description: "Queries by relay-id and remote-id find none of its leases, and relays do not learn a client's port. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-no-relay-data."
+            summary: "{{ $labels.subject }}: The configuration of a DHCP server does not store through which relay a client came, in some or all subnets."
+            description: "Queries by relay-id and remote-id miss these leases, and relays do not learn a client's port. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#source-no-relay-data."
         - alert: LeaseholdSourceSkipped
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"source-skipped\"})"
           for: 300s
@@ -290,6 +290,12 @@ spec:
           annotations:
             summary: "{{ $labels.subject }}: A source or a relay-id has lost a fifth of its leases, and at least 100, in ten minutes. It is critical if nothing feeds the source, or its server cannot be read."
             description: "These customers are offline, or relays no longer learn their routes. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#leases-falling."
+        - alert: LeaseholdPrefixesNested
+          expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"prefixes-nested\"})"
+          for: 300s
+          annotations:
+            summary: "{{ $labels.subject }}: A DHCP server has delegated a prefix that lies in another customer's, as Kea 3 does after `delegated-len` has changed."
+            description: "Packets for a part of one customer's prefix go to another customer. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#prefixes-nested."
         - alert: LeaseholdPoolFull
           expr: "max by (cluster, subject, severity) (max_over_time(leasehold_finding{id=\"pool-full\"}[5m]))"
           for: 1800s

@@ -15,8 +15,8 @@ var (
 	recovering = problem.Problem{About: control.AboutAPI, Code: problem.Recovering, MissesLeases: true, Text: "Kea was unreachable"}
 	// The last resync failed although Kea answered.
 	badList = problem.Problem{About: aboutList, Code: problem.Fault, MissesLeases: true}
-	// A repeated resync had to start again, too.
-	restartedList = problem.Problem{About: aboutList, Code: problem.Fault}
+	// A repeated resync had to start again, too. Its leases arrive all the same.
+	restartedList = problem.Problem{About: aboutList, Code: problem.Notice}
 	// Kea may have given leases that no list or push has brought. The end of the next resync ends this problem.
 	oldList = problem.Problem{About: aboutList, Code: problem.Lagging, MissesLeases: true, Text: "Kea may have given leases since its last list"}
 	// An IPv4 source without pushes cannot read Kea's statistics.

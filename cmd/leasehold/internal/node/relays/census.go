@@ -79,6 +79,7 @@ type census struct {
 
 	pathIndex pathIndex
 	unshared  unsharedCount
+	nested    nestedCount
 
 	// Only the IPv6 census has these fields.
 	ipv4    *census                              // the IPv4 census of the same view
@@ -149,6 +150,7 @@ func countFamily(ctx context.Context, r *renewalCount, family binding.Family) *c
 		sources: map[string]uint64{}, withoutRelayData: map[string]uint64{}, links: map[binding.LinkID]*linkCount{},
 		pools: map[netip.Prefix]*poolCount{}, known: map[string]int{}, byRelayID: map[string][]int{},
 	}
+	c.nested.lengths = view.DelegatedLengths()
 	w := walker{census: c, renewalCount: r}
 	var client binding.Client
 	for n, cursor := 0, view.Walk(binding.Query{Family: family}); cursor.Next(&client); n++ {
@@ -178,6 +180,9 @@ func (w *walker) countClient(c *binding.Client) {
 		e := &c.Entries[i]
 		if e.State != binding.Active {
 			continue
+		}
+		if e.Kind == binding.PD {
+			w.nested.count(w.view, w.census, c, e)
 		}
 		if g := w.count(c.Link, e); e.Valid != binding.Infinity && (newest == nil || mattersMore(e, newest)) {
 			newest, group = e, g

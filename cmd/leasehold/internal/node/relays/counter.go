@@ -201,6 +201,7 @@ func (c *census) summary(owners map[string]string, similarTo []byte, now time.Ti
 	out := &adminv1.LeaseCounts{
 		Leases: c.leases, WithoutRelayId: c.withoutRelayID, RelayIdCount: uint32(len(c.byRelayID)), CountedMs: c.at.UnixMilli(),
 		SourcesWithoutRelayData: firstN(slices.Sorted(maps.Keys(c.withoutRelayData)), maxListed), LinkPools: c.fullest,
+		Nested: c.nested.leases, NestedLinks: c.nested.links,
 	}
 	for id, on := range c.links {
 		out.WithoutRelayData += on.withoutRelayData
