@@ -34,7 +34,7 @@ func (s *Service) ListBindings(r *adminv1.ListBindingsRequest, stream grpc.Serve
 	if err != nil {
 		return err
 	}
-	l := &lister{view: view, source: r.GetSource(), chains: r.GetRelayChains(), now: s.servedTime(), stream: stream, batch: &adminv1.ListBindingsResponse{Index: view.Index()}}
+	l := &lister{view: view, source: r.GetSource(), chains: r.GetRelayChains(), forServer: r.GetForServer(), now: s.servedTime(), stream: stream, batch: &adminv1.ListBindingsResponse{Index: view.Index()}}
 	listed := make(chan error, 1)
 	go func() { // a stalled Send returns only when the call ends, so the call must not wait for this goroutine
 		defer view.Release()
@@ -140,11 +140,13 @@ type lister struct {
 	source string
 	relay  *RelayLeases // nil: no relay is named
 	chains bool         // whether bindings have their relay chains
-	octets int          // total size of the relay chains in the batch
+	octets int          // total size of the relay chains and options in the batch
 	now    binding.Time
 	stream grpc.ServerStreamingServer[adminv1.ListBindingsResponse]
 	batch  *adminv1.ListBindingsResponse
 	client binding.Client
+
+	forServer bool
 	sendProgress
 }
 
@@ -162,6 +164,11 @@ func (l *lister) selectRelay(name string, find FindRelayLeases) (err error) {
 func (l *lister) list(r *adminv1.ListBindingsRequest, findRelay FindRelayLeases) error {
 	if r.GetRelayByName() {
 		if err := l.selectRelay(string(r.GetRelayId()), findRelay); err != nil {
+			return err
+		}
+	}
+	if l.forServer {
+		if err := send(&l.sendProgress, l.stream, &adminv1.ListBindingsResponse{Index: l.view.Index(), NowMs: int64(l.now)}); err != nil {
 			return err
 		}
 	}
@@ -249,6 +256,12 @@ func (l *lister) add(e *binding.Entry, link string) error {
 	if l.chains {
 		b.RelayChain = bytes.Clone(e.Chain)
 		l.octets += len(e.Chain)
+	}
+	if l.forServer {
+		if b.Stamp = e.Stamp; b.Ipv4 == nil {
+			b.Options = bytes.Clone(e.Options)
+		}
+		l.octets += len(e.Options)
 	}
 	if len(l.batch.Bindings) < bindingsPerMessage && l.octets < chainOctetsPerMessage {
 		return nil

@@ -7,6 +7,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/archive"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/doctor"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/events"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/export"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/find"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/history"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/command/operator"
@@ -43,7 +44,7 @@ func addCommandGroups(root *cobra.Command, version string) {
 		{"router", "On a Linux router with a relay:", []*cobra.Command{router.Command()}},
 		{"try", "Try it on this machine:", []*cobra.Command{dev.DemoCommand(), dev.Command(), bench.Command()}},
 		{"change", "Change a cluster, save it, rescue it:", []*cobra.Command{
-			policy.Command(), operator.TransferCommand(), operator.JoinCommand(), operator.LeaveCommand(), operator.RemoveCommand(), operator.SnapshotCommand(), operator.RecoverCommand(),
+			policy.Command(), operator.TransferCommand(), operator.JoinCommand(), operator.LeaveCommand(), operator.RemoveCommand(), operator.SnapshotCommand(), operator.RecoverCommand(), export.Command(),
 		}},
 		{more, "More:", []*cobra.Command{versionCommand(version), manCommand()}},
 	} {

@@ -47,6 +47,21 @@ func ParseClientFQDN(value []byte) (ClientFQDN, error) {
 	return ClientFQDN{Flags: value[0], Name: value[1:]}, nil
 }
 
+// AppendName appends the name in the text form that NewClientFQDN takes. A full name ends with a dot.
+func (f ClientFQDN) AppendName(dst []byte) []byte {
+	for name, first := f.Name, true; len(name) > 0; first = false {
+		if !first {
+			dst = append(dst, '.')
+		}
+		if name[0] == 0 {
+			break
+		}
+		end := min(1+int(name[0]), len(name))
+		dst, name = append(dst, name[1:end]...), name[end:]
+	}
+	return dst
+}
+
 // AppendBinary appends OPTION_CLIENT_FQDN with its header. It returns ErrTooLong if the value exceeds 65,535 octets.
 func (f ClientFQDN) AppendBinary(dst []byte) ([]byte, error) {
 	if 1+len(f.Name) > maxOptionValue {

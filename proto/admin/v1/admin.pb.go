@@ -1237,6 +1237,7 @@ type ListBindingsRequest struct {
 	// relay_id holds a name as in ListRelaysRequest, and selects the leases that Relay.leases counts. An unknown name gives NOT_FOUND.
 	// A node that does not know this field looks for a relay-id, and does not set ListBindingsResponse.relay_by_name.
 	RelayByName   bool `protobuf:"varint,11,opt,name=relay_by_name,json=relayByName,proto3" json:"relay_by_name,omitempty"`
+	ForServer     bool `protobuf:"varint,12,opt,name=for_server,json=forServer,proto3" json:"for_server,omitempty"` // whether to fill in Binding.options, Binding.stamp and ListBindingsResponse.now_ms, for a DHCP server's lease file
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1348,11 +1349,19 @@ func (x *ListBindingsRequest) GetRelayByName() bool {
 	return false
 }
 
+func (x *ListBindingsRequest) GetForServer() bool {
+	if x != nil {
+		return x.ForServer
+	}
+	return false
+}
+
 type ListBindingsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"` // log index of the view; the same in all messages of the stream
 	Bindings      []*Binding             `protobuf:"bytes,2,rep,name=bindings,proto3" json:"bindings,omitempty"`
 	RelayByName   bool                   `protobuf:"varint,3,opt,name=relay_by_name,json=relayByName,proto3" json:"relay_by_name,omitempty"` // confirms that field of the request, in a first message without bindings
+	NowMs         int64                  `protobuf:"zigzag64,4,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`                   // with for_server: the cluster time of the list, in a first message without bindings
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1408,6 +1417,13 @@ func (x *ListBindingsResponse) GetRelayByName() bool {
 	return false
 }
 
+func (x *ListBindingsResponse) GetNowMs() int64 {
+	if x != nil {
+		return x.NowMs
+	}
+	return 0
+}
+
 type Binding struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	Address            string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"` // the leased address; empty for IA_PD
@@ -1429,6 +1445,8 @@ type Binding struct {
 	RelayChain    []byte  `protobuf:"bytes,14,opt,name=relay_chain,json=relayChain,proto3" json:"relay_chain,omitempty"`
 	Ipv4          *Lease4 `protobuf:"bytes,15,opt,name=ipv4,proto3" json:"ipv4,omitempty"`        // set for an IPv4 lease, which has neither duid nor iaid
 	Overdue       bool    `protobuf:"varint,16,opt,name=overdue,proto3" json:"overdue,omitempty"` // whether the lease has run out, and is kept because its source may have renewed it
+	Options       []byte  `protobuf:"bytes,17,opt,name=options,proto3" json:"options,omitempty"`  // of a DHCPv6 client, each with code and length
+	Stamp         uint32  `protobuf:"fixed32,18,opt,name=stamp,proto3" json:"stamp,omitempty"`    // the last transaction by the clock of its DHCP server, in seconds since 1970
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1573,6 +1591,20 @@ func (x *Binding) GetOverdue() bool {
 		return x.Overdue
 	}
 	return false
+}
+
+func (x *Binding) GetOptions() []byte {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+func (x *Binding) GetStamp() uint32 {
+	if x != nil {
+		return x.Stamp
+	}
+	return 0
 }
 
 // Lease4 holds the client data of a DHCPv4 lease. Each option field holds the option's value, without code and length.
@@ -3378,7 +3410,7 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\x02to\x18\x01 \x01(\tR\x02to\x12\x1c\n" +
 	"\tforwarded\x18\x02 \x01(\bR\tforwarded\"4\n" +
 	"\x1aTransferLeadershipResponse\x12\x16\n" +
-	"\x06leader\x18\x01 \x01(\tR\x06leader\"\xbf\x02\n" +
+	"\x06leader\x18\x01 \x01(\tR\x06leader\"\xde\x02\n" +
 	"\x13ListBindingsRequest\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\fR\aaddress\x12\x12\n" +
 	"\x04duid\x18\x02 \x01(\fR\x04duid\x12\x19\n" +
@@ -3394,11 +3426,14 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"ip_version\x18\t \x01(\rR\tipVersion\x12\x10\n" +
 	"\x03mac\x18\n" +
 	" \x01(\fR\x03mac\x12\"\n" +
-	"\rrelay_by_name\x18\v \x01(\bR\vrelayByName\"\x89\x01\n" +
+	"\rrelay_by_name\x18\v \x01(\bR\vrelayByName\x12\x1d\n" +
+	"\n" +
+	"for_server\x18\f \x01(\bR\tforServer\"\xa0\x01\n" +
 	"\x14ListBindingsResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x127\n" +
 	"\bbindings\x18\x02 \x03(\v2\x1b.leasehold.admin.v1.BindingR\bbindings\x12\"\n" +
-	"\rrelay_by_name\x18\x03 \x01(\bR\vrelayByName\"\xec\x03\n" +
+	"\rrelay_by_name\x18\x03 \x01(\bR\vrelayByName\x12\x15\n" +
+	"\x06now_ms\x18\x04 \x01(\x12R\x05nowMs\"\x9c\x04\n" +
 	"\aBinding\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x12\n" +
@@ -3417,7 +3452,9 @@ const file_admin_v1_admin_proto_rawDesc = "" +
 	"\vrelay_chain\x18\x0e \x01(\fR\n" +
 	"relayChain\x12.\n" +
 	"\x04ipv4\x18\x0f \x01(\v2\x1a.leasehold.admin.v1.Lease4R\x04ipv4\x12\x18\n" +
-	"\aoverdue\x18\x10 \x01(\bR\aoverdue\"\xdf\x01\n" +
+	"\aoverdue\x18\x10 \x01(\bR\aoverdue\x12\x18\n" +
+	"\aoptions\x18\x11 \x01(\fR\aoptions\x12\x14\n" +
+	"\x05stamp\x18\x12 \x01(\aR\x05stamp\"\xdf\x01\n" +
 	"\x06Lease4\x12#\n" +
 	"\rhardware_type\x18\x01 \x01(\rR\fhardwareType\x12)\n" +
 	"\x10hardware_address\x18\x02 \x01(\fR\x0fhardwareAddress\x12\x1b\n" +

@@ -63,18 +63,9 @@ func ClaimantOf(c *adminv1.Claim) string {
 
 // AppendHostName appends the name in OPTION_CLIENT_FQDN (RFC 4704 4) with dots between its labels, and none at its end.
 func AppendHostName(dst, value []byte) []byte {
-	f, err := dhcpv6.ParseClientFQDN(value)
-	if err != nil {
-		return dst
-	}
-	for name, first := f.Name, true; len(name) > 0 && name[0] != 0; first = false {
-		if !first {
-			dst = append(dst, '.')
-		}
-		end := min(1+int(name[0]), len(name))
-		dst, name = append(dst, name[1:end]...), name[end:]
-	}
-	return dst
+	f, _ := dhcpv6.ParseClientFQDN(value) // an empty option has no name
+	name := f.AppendName(dst)
+	return name[:len(dst)+len(bytes.TrimSuffix(name[len(dst):], []byte{'.'}))]
 }
 
 // WithoutEnterprise returns the value of OPTION_REMOTE_ID without its enterprise number (RFC 4649 3).

@@ -94,15 +94,23 @@ func (f *FlatConfig) OtherLinks() []binding.Link {
 
 // ReadLinks is ReadConfig for a configuration that was read already.
 func ReadLinks(text *FlatConfig) ([]binding.Link, []Warning, error) {
+	c, err := readConfig(text)
+	if err != nil {
+		return nil, nil, err
+	}
+	return c.links, c.warnings, nil
+}
+
+func readConfig(text *FlatConfig) (*configReader, error) {
 	c := &configReader{flat: text, family: text.Server(), json: scan.Reader{Src: text.Text, Trailing: true, Octets: true}, ids: map[uint32]int{}, labels: map[string]int{}}
 	if err := c.read(); err != nil {
 		offset := c.json.Pos
 		if syntax, ok := errors.AsType[*scan.SyntaxError](err); ok {
 			offset, err = syntax.Offset, syntax.Err
 		}
-		return nil, nil, &ConfigError{text.place(offset), err}
+		return nil, &ConfigError{text.place(offset), err}
 	}
-	return c.links, c.warnings, nil
+	return c, nil
 }
 
 // configReader reads the links of one configuration.
@@ -111,6 +119,7 @@ type configReader struct {
 	family   scan.Family
 	json     scan.Reader
 	links    []binding.Link
+	subnets  []subnet
 	warnings []Warning
 	warned   [Subnets + 1]int // by Loss
 	ids      map[uint32]int   // maps each subnet id to the offset of its subnet in the text
@@ -226,6 +235,7 @@ func (c *configReader) sharedNetwork() error {
 		c.warn(at, NoLoss, "shared network %q has no subnet", name)
 		return nil
 	}
+	subnets[0].relays = append(subnets[0].relays, relays...) // a lease that only its relay places may be in any subnet of the network
 	for i := range subnets {
 		relays = append(relays, subnets[i].relays...)
 		subnets[i].byInterfaceID = subnets[i].byInterfaceID || byInterfaceID
@@ -321,7 +331,7 @@ func (c *configReader) addLink(at int, label, title string, relays []netip.Addr,
 	if other, used := c.labels[label]; used {
 		return c.failAt(at, "%s is also at %v", label, c.flat.place(other))
 	}
-	c.labels[label] = at
+	c.labels[label], c.subnets = at, append(c.subnets, subnets...)
 	l := binding.Link{Label: label, Title: title, Complete: true}
 	for _, s := range subnets {
 		l.Pools = append(l.Pools, s.pools...)

@@ -71,6 +71,14 @@ func (c *Change) address(a [16]byte) []byte {
 	return c.octets[len(c.octets)-16:]
 }
 
+// SetFQDN is the inverse of appendFQDN. It takes the value of OPTION_CLIENT_FQDN.
+func (r *Row) SetFQDN(value []byte) {
+	f, _ := dhcpv6.ParseClientFQDN(value) // an empty option has no name
+	if r.Hostname = f.AppendName(r.Hostname[:0]); len(r.Hostname) > 0 {
+		r.FQDNFwd, r.FQDNRev = f.Flags&dhcpv6.FQDNServerUpdates != 0, f.Flags&dhcpv6.FQDNNoUpdates == 0
+	}
+}
+
 // appendFQDN appends OPTION_CLIENT_FQDN as Kea sent it to the client. It appends nothing if the lease has no host name.
 func appendFQDN(dst []byte, r *Row) ([]byte, error) {
 	if len(r.Hostname) == 0 {

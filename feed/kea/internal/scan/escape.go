@@ -19,6 +19,21 @@ func AppendUnescaped(dst, text []byte) []byte {
 	}
 }
 
+// AppendEscaped is the inverse of AppendUnescaped. It escapes the separator of columns, and what begins an escape.
+func AppendEscaped(dst, text []byte) []byte {
+	for _, c := range text {
+		switch c {
+		case ',':
+			dst = append(dst, "&#x2c"...)
+		case '&':
+			dst = append(dst, "&#x26"...)
+		default:
+			dst = append(dst, c)
+		}
+	}
+	return dst
+}
+
 // hexDigit maps each hex digit to its value, and every other octet to 255.
 var hexDigit = func() (t [256]byte) {
 	for i := range t {

@@ -1,0 +1,164 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"slices"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/clientinfo"
+	"github.com/leasehold/leasehold/feed/kea"
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/internal/typed"
+	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// export is what the operator has asked for.
+type export struct {
+	file       *kea.LeaseFile
+	sources    []string // empty: all
+	consistent bool
+}
+
+func (e *export) wants(source string) bool {
+	return len(e.sources) == 0 || slices.Contains(e.sources, source)
+}
+
+// write writes the lease file with the leases of one node.
+func (e *export) write(ctx context.Context, node adminv1.AdminClient, w io.Writer) (*summary, error) {
+	found := new(summary)
+	if err := e.checkSources(ctx, node, found); err != nil {
+		return nil, err
+	}
+	request := &adminv1.ListBindingsRequest{Consistent: e.consistent, RelayChains: true, ForServer: true, IpVersion: 6}
+	if e.file.IPv4 {
+		request.IpVersion = 4
+	}
+	if len(e.sources) == 1 {
+		request.Source = e.sources[0]
+	}
+	stream, err := node.ListBindings(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	lines, now := e.file.AppendHeader(nil), int64(0)
+	for {
+		r, err := stream.Recv()
+		now = cmp.Or(now, r.GetNowMs())
+		switch {
+		case err != nil && !errors.Is(err, io.EOF):
+			return nil, err
+		case now == 0:
+			return nil, status.Error(codes.Unavailable, "its version does not send all that a server stores: upgrade it")
+		case err != nil:
+			return found, e.findConflicts(ctx, node, found)
+		}
+		for _, b := range r.GetBindings() {
+			if lines, err = e.appendLine(lines, b, now, found); err != nil {
+				return nil, err
+			}
+		}
+		if _, err := w.Write(lines); err != nil {
+			return nil, fmt.Errorf("write a temporary file (TMPDIR names its folder): %w", err)
+		}
+		found.octets, lines = found.octets+int64(len(lines)), lines[:0]
+	}
+}
+
+// checkSources fails if a source of the operator has no leases of the family, because the file would lack those that were meant.
+func (e *export) checkSources(ctx context.Context, node adminv1.AdminClient, found *summary) error {
+	r, err := node.Sources(ctx, &adminv1.SourcesRequest{})
+	if err != nil {
+		return err
+	}
+	var names []string
+	for _, s := range r.GetSources() {
+		if s.GetIpv4() != e.file.IPv4 {
+			continue
+		}
+		if names = append(names, s.GetName()); e.wants(s.GetName()) && s.GetIncomplete() != "" {
+			found.incomplete = append(found.incomplete, s)
+		}
+	}
+	for _, name := range e.sources {
+		if !slices.Contains(names, name) {
+			return fmt.Errorf("no source of the configuration's family is called %q; there are %q", name, names)
+		}
+	}
+	return nil
+}
+
+func (e *export) appendLine(dst []byte, b *adminv1.Binding, nowMS int64, found *summary) ([]byte, error) {
+	if !e.wants(b.GetSource()) {
+		return dst, nil
+	}
+	l, err := leaseOf(b, nowMS)
+	if err != nil {
+		return dst, err
+	}
+	dst, isRenamed, err := e.file.AppendLine(dst, &l)
+	switch name := cmp.Or(b.GetPrefix(), b.GetAddress()); {
+	case errors.Is(err, kea.ErrNoSubnet):
+		found.outside.add(name)
+		found.noteLink(b)
+	case errors.Is(err, kea.ErrShortID):
+		found.unusable.add(name)
+	case err != nil:
+		return dst, err
+	default:
+		if found.written++; isRenamed {
+			found.renamed.add(name)
+		}
+		if b.GetOverdue() {
+			found.overdue++
+		}
+	}
+	return dst, nil
+}
+
+// sameClock is by how many seconds a server's clock may differ from the cluster's, and its own time of a lease is still written. By that time
+// the cluster recognizes the lease when it comes back.
+const sameClock = 5
+
+func leaseOf(b *adminv1.Binding, nowMS int64) (l kea.Lease, err error) {
+	l = kea.Lease{Preferred: b.GetPreferred(), Valid: b.GetValid(), Transaction: b.GetLastTransactionMs() / 1000,
+		DUID: b.GetDuid(), IAID: b.GetIaid(), Chain: b.GetRelayChain(), Options: b.GetOptions()}
+	if l.Prefix, err = typed.AddressOrPrefix(cmp.Or(b.GetPrefix(), b.GetAddress())); err != nil {
+		return l, fmt.Errorf("read a lease of the node: %w", err)
+	}
+	if b.GetPrefix() != "" {
+		l.Kind = binding.PD
+		l.Link, _ = netip.ParseAddr(b.GetLink()) // it may have none
+	} else if b.GetTemporary() {
+		l.Kind = binding.TA
+	}
+	if stamp := int64(b.GetStamp()); b.GetOverdue() {
+		l.Transaction = nowMS / 1000
+	} else if max(stamp-l.Transaction, l.Transaction-stamp) <= sameClock {
+		l.Transaction = stamp
+	}
+	mac, _ := clientinfo.Identify(l.DUID, l.Chain, l.Options)
+	copy(l.MAC[:], mac)
+	four := b.GetIpv4()
+	l.IPv4 = binding.Lease4{HardwareAddress: four.GetHardwareAddress(), ClientID: four.GetClientId(), HostName: four.GetHostName(), RelayAgentInfo: four.GetRelayAgentInfo()}
+	return l, nil
+}
+
+func (e *export) findConflicts(ctx context.Context, node adminv1.AdminClient, found *summary) error {
+	r, err := node.ListConflicts(ctx, &adminv1.ListConflictsRequest{Consistent: e.consistent})
+	for _, c := range r.GetConflicts() {
+		name := cmp.Or(c.GetPrefix(), c.GetAddress())
+		p, _ := typed.AddressOrPrefix(name) // no subnet has what is none
+		isWanted := e.wants(c.GetWon().GetSource()) || e.wants(c.GetLost().GetSource())
+		if c.GetKind() == binding.ClientKind.String() && isWanted && e.file.Has(p) {
+			found.shared.add(name)
+		}
+	}
+	return err
+}
