@@ -115,7 +115,7 @@ func (e *examination) addClusterFindings() {
 		return
 	}
 	e.checked = append(e.checked, binding.FormatCount(len(o.GetSources().GetSources()), "source", "sources"), theRelays)
-	if r := o.GetRelays().GetRenewals(); r.GetClients() > 0 {
+	if r := o.GetRelays().GetRenewals(); r.GetWatched() > 0 {
 		e.checked = append(e.checked, diagnose.WatchedRenewals(r))
 	}
 	if why := o.GetSources().GetAgentsMissing(); why != "" {
