@@ -52,6 +52,11 @@ function show(problem) {
   if (problem) document.title = "Not current · Leasehold";
 }
 
+// states returns the colours of a page, without the figures that change all the time.
+function states(page) {
+  return [...page.querySelectorAll("#tabs .icon, #main .icon")].map((e) => e.getAttribute("class")).join();
+}
+
 let pressed = false;
 
 async function refresh() {
@@ -63,7 +68,7 @@ async function refresh() {
     const live = fresh.body.dataset.live ?? "";
     const selection = getSelection();
     if (live && !selection.isCollapsed && byId("main").contains(selection.anchorNode)) { // somebody is copying
-      if (new Date() - answered > patience) show("The page is paused while text is selected.");
+      if (new Date() - answered > patience || states(fresh) !== states(document)) show("The page is paused while text is selected.");
       return;
     }
     if (live && pressed) return; // the link must stay until the click
