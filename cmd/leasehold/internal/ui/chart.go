@@ -156,7 +156,7 @@ func overviewCharts(o *adminv1.Overview) []chart {
 			rate = fmt.Sprintf("%.1f", perSecond)
 		}
 	}
-	outcome := dim("none refused or cut off")
+	outcome := dim("whole") // not "none refused": addresses outside the policy are not counted
 	if len(points[2]) == 0 {
 		outcome = dim("not counted yet")
 	} else if failed > 0 {

@@ -22,7 +22,7 @@ func TestChartsLeaveOutWhatWasNotMeasured(t *testing.T) {
 	}
 	sample(5000)
 	sample(10_000)
-	check("36", "none refused or cut off", 1, true)
+	check("36", "whole", 1, true)
 	own.Ready, own.Reasons = false, []string{"isolated: x", "partial: x"}
 	check("–", "this node's answers are partial", 1, false)
 	own.Ready, own.Reasons = true, nil
