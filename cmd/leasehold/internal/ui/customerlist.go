@@ -54,7 +54,7 @@ func (s *Server) relayLeasesPage(r *request) (p *page) {
 	name, export := r.query.Get("relay"), r.format() == "csv"
 	_, found, err := s.findRelay(r.ctx, name)
 	if err != nil {
-		return noAnswerPage(err)
+		return failedPage(r, err)
 	} else if len(found) == 0 {
 		return noSuchRelayPage(name)
 	}

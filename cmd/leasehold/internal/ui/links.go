@@ -64,14 +64,15 @@ func (s *Server) linksPage(r *request) *page {
 		return nodeclient.CountLinks(ctx, call, "")
 	})
 	if err != nil {
-		return noAnswerPage(err)
+		return failedPage(r, err)
 	}
 	p, t := &page{}, linksTable(links)
 	t.Empty = "Links appear when an agent has sent its server's subnets or leases."
 	p.Verdict = newVerdict(p.addFindings(r, problemsAbout(diagnose.Pool, diagnose.Link)), formatCount(len(links), "link", "links"), "Those with the fullest pools come first. Counts may be a minute old.")
-	if len(links) == 0 || p.Verdict.State == good && r.view.overview.GetStatus().GetLeader() == "" {
+	if len(links) == 0 {
 		p.Verdict.State = unknown
 	}
+	p.doubtWithoutLeader(r)
 	p.addList(r, t)
 	return p
 }
@@ -87,7 +88,7 @@ func (s *Server) linkPage(r *request) *page {
 		links, err = nodeclient.CountLinks(r.ctx, call, prefix)
 	}
 	if err != nil {
-		return noAnswerPage(err)
+		return failedPage(r, err)
 	}
 	if len(links) == 0 {
 		return &page{Verdict: newVerdict(unknown, "No link is called "+prefix, "A link is called by its first prefix."),
@@ -111,6 +112,7 @@ func (s *Server) linkPage(r *request) *page {
 	}
 	names := slices.Compact([]string{links[0].GetName(), prefix}) // a source may name a link by its prefix
 	p.Verdict = newVerdict(is, strings.TrimSpace(strings.Join(names, " ")), lead)
+	p.doubtWithoutLeader(r)
 	return p
 }
 

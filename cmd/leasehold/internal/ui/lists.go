@@ -22,7 +22,7 @@ func listVerdict(t *table, one, many, lead string) verdict {
 func (s *Server) sourcesPage(r *request) *page {
 	o, p := r.view.overview, &page{}
 	p.addFindings(r, func(f *diagnose.Finding) bool { return f.GetAbout() == diagnose.Source })
-	t := &table{Title: "Sources", Head: []string{"Source", "State", "Leases", "Agents", "Lag", "Last news", "Last full list"}, labels: map[string]string{"Last news": "Last update"},
+	t := &table{Title: "Sources", Head: []string{"Source", "State", "Leases", "Agents", "Lag", "Last news", "Last full list", "Version"}, labels: map[string]string{"Last news": "Last update"},
 		Empty: "No agent has fed this cluster. On a DHCP server's machine, leasehold doctor says why."}
 	if why := o.GetSources().GetAgentsMissing(); why != "" {
 		t.Below = "How the agents are is not known: " + text(why).Text
@@ -36,8 +36,8 @@ func (s *Server) sourcesPage(r *request) *page {
 		return dim(formatAge(o.GetStatus().GetClockMs() - ms))
 	}
 	for _, x := range o.GetSources().GetSources() {
-		var agents []string
-		var lag uint64
+		var agents, versions []string
+		var lags []uint64
 		for _, a := range x.GetAgents() {
 			name := a.GetInstance()
 			switch {
@@ -48,22 +48,32 @@ func (s *Server) sourcesPage(r *request) *page {
 			case a.GetPairState() != "":
 				name += " (" + a.GetPairState() + ")"
 			}
-			agents, lag = append(agents, name), max(lag, a.GetLagMs())
+			if a.GetConnected() { // nobody measures the lag of an agent that is gone
+				lags = append(lags, a.GetLagMs())
+			}
+			agents, versions = append(agents, name), append(versions, cmp.Or(a.GetVersion(), "-"))
 		}
 		is, how := sourceState(o, x)
 		if is == good {
 			how = map[bool]string{true: "sends all its leases", false: "connected"}[x.GetResyncing()]
 		}
 		behind := cell{Class: "number"}
-		if measured {
-			behind.Text = diagnose.Span(time.Duration(min(lag, math.MaxUint32)) * time.Millisecond)
+		if measured && len(lags) > 0 {
+			behind.Text = diagnose.Span(time.Duration(min(slices.Max(lags), math.MaxUint32)) * time.Millisecond)
 		}
-		t.add(text(x.GetName()).withState(is), stateCell(is, how), count(x.GetBindings()), text(strings.Join(agents, ", ")),
-			behind, since(x.GetLastBatchMs()), since(x.GetLastResyncMs()))
+		t.add(text(x.GetName()).withState(is), stateCell(is, how), count(x.GetBindings()), perAgent(agents),
+			behind, since(x.GetLastBatchMs()), since(x.GetLastResyncMs()), perAgent(versions))
 	}
 	p.Verdict = listVerdict(t, "source", "sources", "A source is a DHCP server, or a pair of them. Its agent sends its leases.")
 	p.addList(r, t)
 	return p
+}
+
+// perAgent returns a cell with one line for each agent. JSON and CSV have commas between them.
+func perAgent(lines []string) cell {
+	c := stacked(lines...)
+	c.value = text(strings.Join(lines, ", ")).Text
+	return c
 }
 
 func (s *Server) nodesPage(r *request) *page {

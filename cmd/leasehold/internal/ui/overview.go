@@ -15,7 +15,9 @@ import (
 // overviewPage shows whether the whole cluster is healthy.
 func (s *Server) overviewPage(r *request) *page {
 	o, p := r.view.overview, &page{}
-	p.addFindings(r, problemsAbout())
+	if p.addFindings(r, problemsAbout()) == good {
+		p.addFindings(r, diagnose.MayConcernCustomers)
+	}
 	p.Verdict = verdictOf(o, r.view.counts)
 	if notes := countFunc(o.GetFindings(), func(f *diagnose.Finding) bool { return f.GetSeverity() == note }); notes > 0 && len(p.Actions) == 0 {
 		p.Actions = append(p.Actions, link(formatCount(notes, "note", "notes"), "findings"))
@@ -32,7 +34,7 @@ func (s *Server) overviewPage(r *request) *page {
 // unknown. It is "All is well" only if there is no finding and nothing is unknown.
 func verdictOf(o *adminv1.Overview, t relayCounts) verdict {
 	found, report := slices.DeleteFunc(slices.Clone(o.GetFindings()), func(f *diagnose.Finding) bool { return !problemsAbout()(f) }), o.GetRelays()
-	nodes := o.GetStatus().GetNodes()
+	nodes, sources := o.GetStatus().GetNodes(), unknownSourcesSentence(o)
 	switch {
 	case len(found) > 0:
 		lead := joinSentences(found[0].GetSize(), t.servedSentence())
@@ -52,22 +54,39 @@ func verdictOf(o *adminv1.Overview, t relayCounts) verdict {
 		return newVerdict(unknown, "No relay has asked yet", "No check has found trouble. Whether relays reach the nodes is not known.")
 	case t.failing > 0:
 		return newVerdict(unknown, "Not every relay is seen to be served", joinSentences(t.servedSentence(), "The page Relays has what is known of each."))
-	case t.unknownSentence(report) != "":
-		return newVerdict(unknown, "No trouble is known", joinSentences(t.servedSentence(), t.unknownSentence(report)))
+	case sources != "" || t.unknownSentence(report) != "":
+		return newVerdict(unknown, "No trouble is known", joinSentences(sources, t.servedSentence(), t.unknownSentence(report)))
 	case slices.ContainsFunc(o.GetFindings(), diagnose.MayConcernCustomers):
 		return newVerdict(unknown, "No trouble is proven", joinSentences(t.servedSentence(), "The notes below may concern customers."))
 	}
-	return newVerdict(good, "All is well", t.servedSentence()+" Checked: the nodes, the agents, the answers to relays, and "+
-		diagnose.WatchedRenewals(report.GetRenewals())+". Not checked: whether routers deliver packets.")
+	checked := "and the answers to relays. Not checked: whether clients renew, and"
+	if renewals := report.GetRenewals(); renewals.GetWatched() > 0 {
+		checked = "the answers to relays, and " + diagnose.WatchedRenewals(renewals) + ". Not checked:"
+	}
+	return newVerdict(good, "All is well", t.servedSentence()+" Checked: the nodes, the agents, "+checked+" whether routers deliver packets.")
+}
+
+// unknownSourcesSentence names the first source that is not known to be well, and counts the others. It returns "" if there is none.
+func unknownSourcesSentence(o *adminv1.Overview) string {
+	var all []string
+	for _, s := range o.GetSources().GetSources() {
+		if is, how := sourceState(o, s); is == unknown {
+			all = append(all, "Source "+s.GetName()+": "+how+".")
+		}
+	}
+	if len(all) > 1 {
+		return all[0] + " " + formatCount(len(all)-1, "more source is", "more sources are") + " not known to be well."
+	}
+	return cmp.Or(all...)
 }
 
 // cardRows is how many rows a card of the overview has at most.
 const cardRows = 5
 
-// newCard returns a card with at most cardRows rows, the worst first.
+// newCard returns a card with at most cardRows rows, the worst first. It does not count the rest, because one row may stand for many relays.
 func newCard(title, href, remark string, rows [][]cell) card {
 	if sortWorstFirst(rows); len(rows) > cardRows {
-		rows = append(rows[:cardRows-1], []cell{link(formatNumber(len(rows)-cardRows+1)+" more", href), {}, {}})
+		rows = append(rows[:cardRows-1], []cell{link("Show all", href), {}, {}})
 	}
 	return card{link(title, href), remark, rows}
 }
@@ -84,7 +103,7 @@ func stateCell(s, how string) cell {
 func summarizeFinding(f *diagnose.Finding) string {
 	words := map[string]string{
 		diagnose.SourceUnfed: "no agent", diagnose.RelayEmpty: "gets no leases", diagnose.RelayLimit: "refused at a limit",
-		diagnose.RelayGone: "not subscribed", diagnose.RenewalsStopped: "customers do not renew",
+		diagnose.RelayGone: "not subscribed", diagnose.RenewalsStopped: "customers do not renew", diagnose.RelayIncomplete: "may miss leases",
 	}
 	return cmp.Or(words[f.GetId()], strings.ReplaceAll(strings.TrimPrefix(f.GetId(), f.GetAbout()+"-"), "-", " "))
 }
@@ -102,6 +121,12 @@ func sourceState(o *adminv1.Overview, s *adminv1.Source) (string, string) {
 	}
 	if s.GetLastBatchMs() == 0 {
 		return unknown, "nothing sent yet"
+	}
+	if s.GetIncomplete() != "" {
+		if slices.ContainsFunc(s.GetAgents(), func(a *adminv1.Agent) bool { return !a.GetConnected() && a.GetMaintenanceMs() == 0 }) {
+			return unknown, "an agent is gone"
+		}
+		return unknown, "new leases may be missing"
 	}
 	return good, formatAge(o.GetStatus().GetClockMs() - s.GetLastBatchMs())
 }
@@ -200,6 +225,7 @@ func relaysCard(o *adminv1.Overview, t relayCounts) card {
 	group(t.subscribed, good, "relays", "subscribed", "served")
 	group(t.served-t.subscribed, good, "relays", "asking when needed", "served")
 	group(t.unproven, unknown, "relays", "", unproven)
+	group(t.waiting, unknown, "relays", "", "waiting for a source")
 	group(t.silent, unknown, "relays?filter=not+asked", "", "no query since "+formatClockTime(t.since))
 	if n := report.GetStrangers(); n > 0 {
 		rows = append(rows, []cell{link(formatCount(n, "address", "addresses"), "relays?filter=not+in+the+policy").withState(note), dim("not in the policy"), dim("refused")})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -162,6 +163,9 @@ func subjectCell(about, name string) cell {
 	case diagnose.Node:
 		return link(name, "nodes")
 	case diagnose.Link:
+		if _, err := netip.ParsePrefix(name); err != nil { // only a link with a prefix has a page
+			return link(name, "links")
+		}
 		return link(name, linkHref(name))
 	case diagnose.Pool:
 		return link(name, "links?filter="+url.QueryEscape(name))
@@ -181,6 +185,39 @@ func noAnswerPage(err error) *page {
 	}
 	f := newFinding(diagnose.New(diagnose.ClusterUnreachable, &diagnose.Finding{Title: "No node has answered", Evidence: err.Error()}))
 	return &page{Verdict: newVerdict(unknown, "The cluster does not answer", "Nothing is known about it now."), Findings: []finding{f}, status: http.StatusServiceUnavailable}
+}
+
+// failedPage returns the page for a call that has failed, although a node has sent the overview. Its findings give the reason.
+func failedPage(r *request, err error) *page {
+	if refusesPage(err) {
+		return noAnswerPage(err)
+	}
+	p := &page{Verdict: newVerdict(unknown, "The nodes cannot give this page now", leaderlessSentence(r.view.overview)), Notes: safeLines(err.Error()), status: http.StatusServiceUnavailable}
+	p.addFindings(r, hindersNodes)
+	return p
+}
+
+// hindersNodes reports whether a finding can keep the nodes from giving current answers.
+func hindersNodes(f *diagnose.Finding) bool {
+	return f.GetSeverity() == critical && (f.GetAbout() == diagnose.Cluster || f.GetAbout() == diagnose.Node)
+}
+
+// leaderlessSentence returns "" if the nodes have a leader.
+func leaderlessSentence(o *adminv1.Overview) string {
+	if o.GetStatus().GetLeader() != "" {
+		return ""
+	}
+	return "The nodes that answer have no leader, so nothing here is up to date."
+}
+
+// doubtWithoutLeader is for pages whose counts come from one node's copy. Without a leader they are not green, and say why.
+func (p *page) doubtWithoutLeader(r *request) {
+	if why := leaderlessSentence(r.view.overview); why != "" {
+		if p.Verdict.Lead = why; p.Verdict.State == good {
+			p.Verdict.State = unknown
+		}
+		p.addFindings(r, hindersNodes)
+	}
 }
 
 // dropLinksTo removes the links of a page that lead to itself. Tables and findings are made for any page, and cannot know that.
@@ -233,7 +270,7 @@ func (s *Server) setFrame(r *request, p *page) {
 	p.Time = r.view.at.UTC().Truncate(time.Second)
 	p.Frame = frame{Cluster: terminal.Text(o.GetClusterName()), Query: r.query.Get("q"), Clock: p.Time.Format("15:04:05 MST"), JSON: r.href("format", "json"),
 		Self: r.href("page", r.query.Get("page")), Root: r.root(), At: r.at(), Archive: s.cfg.History != ""}
-	for _, t := range [][]string{{"Overview", ""}, {"Relays", "relays", diagnose.Relay}, {"Links", "links", diagnose.Pool}, {"Sources", "sources", diagnose.Source},
+	for _, t := range [][]string{{"Overview", ""}, {"Relays", "relays", diagnose.Relay}, {"Links", "links", diagnose.Pool, diagnose.Link}, {"Sources", "sources", diagnose.Source},
 		{"Nodes", "nodes", diagnose.Node, diagnose.Cluster}} {
 		shown := tab{Title: t[0], Href: r.root() + "./" + t[1], Current: r.path == t[1] || r.path+"s" == t[1]}
 		if i := slices.IndexFunc(o.GetFindings(), problemsAbout(t[2:]...)); i >= 0 && t[1] != "" {

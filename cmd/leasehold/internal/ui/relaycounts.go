@@ -14,7 +14,8 @@ type relayCounts struct {
 	served     int
 	subscribed int            // served relays that have a subscription
 	silent     int            // relays for which no node has a recorded query
-	unproven   int            // relays without a finding of their own that are neither served nor silent
+	waiting    int            // relays that are not known to be served because their source may lack its newest leases
+	unproven   int            // relays without a finding of their own that are neither served, silent nor waiting
 	failing    int            // unproven relays that have a failed step
 	byNode     map[string]int // the number of relays at each node; a relay counts where it is subscribed, or else where it last asked
 	since      time.Time      // when the nodes' query records begin
@@ -32,7 +33,7 @@ func countRelays(o *adminv1.Overview, list relayList) relayCounts {
 		if len(own) > 0 {
 			t.byNode[own[max(running, 0)].GetNode()]++
 		}
-		switch is, _ := relayState(o, x, diagnose.Steps(list.report, x, o.GetFindings())); {
+		switch is, how := relayState(o, x, diagnose.Steps(list.report, x, o.GetFindings())); {
 		case worstAbout(o, diagnose.Relay, x.GetName()) != nil:
 		case is == good:
 			if t.served++; running >= 0 {
@@ -43,6 +44,8 @@ func countRelays(o *adminv1.Overview, list relayList) relayCounts {
 			t.failing++
 		case len(own) == 0:
 			t.silent++
+		case how == waitsForSource:
+			t.waiting++
 		default:
 			t.unproven++
 		}
@@ -66,7 +69,8 @@ func (t relayCounts) silentSentence() string {
 	return formatCount(t.silent, "relay has", "relays have") + " not asked since " + formatClockTime(t.since) + ", when the nodes' records begin. Some relays ask only when they start."
 }
 
-// unknownSentence returns a sentence about the relays that are not known to be served. It returns "" if all relays are served.
+// unknownSentence returns a sentence about the relays that are not known to be served. It returns "" if all relays are served, or wait
+// for a source: then the source is named.
 func (t relayCounts) unknownSentence(report *adminv1.RelayReport) string {
 	switch {
 	case t.known == 0:

@@ -50,8 +50,16 @@ func firstFailed(steps []diagnose.Step) int {
 	return slices.IndexFunc(steps, func(s diagnose.Step) bool { return s.State == diagnose.Failed })
 }
 
+// isRehearsed reports whether a step has failed in the rehearsal. The relay may never have asked, so nothing must say what it "gets".
+func isRehearsed(r *adminv1.Relay, s diagnose.Step) bool {
+	return s.Finding == diagnose.RelayIncomplete && diagnose.ProblemOf(r, adminv1.RelayProblem_HIDDEN) != nil
+}
+
 // describeFailure describes a failed step in a few words.
-func describeFailure(s diagnose.Step) string {
+func describeFailure(r *adminv1.Relay, s diagnose.Step) string {
+	if isRehearsed(r, s) {
+		return "would not get all of its leases"
+	}
 	byFinding := map[string]string{
 		diagnose.RelayEmpty: "gets no leases", diagnose.RelayGone: "is no longer subscribed", diagnose.RelayLimit: "is refused at a limit",
 		diagnose.RenewalsStopped: "has customers who do not renew",
@@ -64,6 +72,8 @@ func describeFailure(s diagnose.Step) string {
 	return cmp.Or(byFinding[s.Finding], byStep[s.ID])
 }
 
+const waitsForSource = "waits for its source"
+
 // relayState returns the state of a relay according to its steps, and a description of a few words.
 func relayState(o *adminv1.Overview, r *adminv1.Relay, steps []diagnose.Step) (string, string) {
 	own := worstAbout(o, diagnose.Relay, r.GetName())
@@ -73,11 +83,13 @@ func relayState(o *adminv1.Overview, r *adminv1.Relay, steps []diagnose.Step) (s
 	case r.GetTrial() && !r.GetConfigured():
 		return note, "has sent only trials"
 	case i >= 0:
-		return stepState(o, r, steps[i]), describeFailure(steps[i])
+		return stepState(o, r, steps[i]), describeFailure(r, steps[i])
 	case own != nil:
 		return own.GetSeverity(), "has trouble: " + summarizeFinding(own)
 	case len(r.GetQueries()) == 0, r.GetQuiet():
 		return unknown, "has not asked lately"
+	case steps[0].Finding == diagnose.SourceUnproven:
+		return unknown, waitsForSource
 	case steps[len(steps)-1].State != diagnose.Passed:
 		return unknown, "is not seen to be served"
 	}
@@ -96,7 +108,7 @@ func fetchRelays(ctx context.Context, call *cli.AdminCall) (l relayList, err err
 func (s *Server) relaysPage(r *request) *page {
 	list, err := s.cluster.relays.get(r.ctx, s.cluster, fetchRelays)
 	if err != nil {
-		return noAnswerPage(err)
+		return failedPage(r, err)
 	}
 	p, t, n := &page{}, relaysTable(r.view.overview, list), countRelays(r.view.overview, list)
 	p.Verdict = newVerdict(good, cmp.Or(strings.TrimSuffix(n.servedSentence(), "."), "No relay is seen to be served"), cmp.Or(n.silentSentence(), routesUnknownNote))
@@ -108,6 +120,15 @@ func (s *Server) relaysPage(r *request) *page {
 	}
 	if n.served < n.known {
 		p.Verdict.State = t.Rows[0][0].State
+	}
+	if n.waiting > 0 {
+		p.Verdict.Lead = joinSentences(terminal.Text(unknownSourcesSentence(r.view.overview)), p.Verdict.Lead)
+	}
+	if strangers := countFunc(list.relays, (*adminv1.Relay).GetStranger); strangers > 0 {
+		p.Verdict.Headline += ". " + formatCount(strangers, "unknown address is", "unknown addresses are") + " refused"
+		if p.Verdict.State == good {
+			p.Verdict.State = note
+		}
 	}
 	p.addList(r, t)
 	return p
@@ -130,7 +151,7 @@ func newestResults(x *adminv1.Relay) cell {
 
 func relaysTable(o *adminv1.Overview, list relayList) *table {
 	t := &table{Title: "Relays", Head: []string{"Relay", "State", "Addresses", "Leases", "Last query", "Result", "Subscription"}, Below: unreachableNodesNote(list.report),
-		Empty: "The policy names no relay, and none has asked. To add one: leasehold relays add NAME ADDRESS"}
+		Empty: "The policy names no relay, and none has asked. To add one, see leasehold relays add --help"}
 	for _, x := range list.relays {
 		is, how := relayState(o, x, diagnose.Steps(list.report, x, o.GetFindings()))
 		when, subscription := cell{Text: "not known", Class: "dim", value: "never"}, ""
@@ -188,7 +209,7 @@ func (s *Server) relayPage(r *request) *page {
 	name := r.query.Get("name")
 	report, found, err := s.findRelay(r.ctx, name)
 	if err != nil {
-		return noAnswerPage(err)
+		return failedPage(r, err)
 	}
 	if len(found) == 0 {
 		return noSuchRelayPage(name)
@@ -230,7 +251,14 @@ func buildRelayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *
 	for _, s := range steps {
 		shown := step{stepState(o, x, s), s.Title, safeLines(cmp.Or(s.Short, s.Evidence))}
 		if s.State == diagnose.Failed {
-			f := &diagnose.Finding{Severity: shown.State, About: diagnose.Cluster, Title: x.GetName() + " " + describeFailure(s), Evidence: s.Evidence, Cure: s.Cure, Commands: s.Commands}
+			f := &diagnose.Finding{Severity: shown.State, About: diagnose.Cluster, Title: x.GetName() + " " + describeFailure(x, s), Evidence: s.Evidence, Cure: s.Cure, Commands: s.Commands}
+			if isRehearsed(x, s) { // the headline and the first card have the rest
+				shown.Title = map[string]string{diagnose.StepAllowed: "It would be refused", diagnose.StepAnswer: "It would get no whole answer"}[s.ID]
+				f.Title = shown.Title
+			}
+			if f.Evidence == rehearsal.Evidence {
+				f.Evidence = ""
+			}
 			if s.Finding != "" {
 				f = diagnose.New(s.Finding, f)
 			}
@@ -240,7 +268,9 @@ func buildRelayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *
 					lead = joinSentences(own.GetSize(), lead)
 				}
 			}
-			p.Findings = append(p.Findings, newFinding(f))
+			if !slices.ContainsFunc(p.Findings, func(o finding) bool { return o.ID == s.Finding && o.Cure == terminal.Text(f.GetCure()) }) { // one cause can fail two steps
+				p.Findings = append(p.Findings, newFinding(f))
+			}
 		}
 		p.Steps = append(p.Steps, shown)
 	}

@@ -83,7 +83,7 @@ func (s *Server) find(r *request, question *adminv1.FindRequest) (*adminv1.FindR
 	case codes.NotFound, codes.ResourceExhausted:
 		return nil, &page{Verdict: newVerdict(unknown, "The leases cannot be listed", err.Error()), status: http.StatusUnprocessableEntity}
 	}
-	return nil, noAnswerPage(err)
+	return nil, failedPage(r, err)
 }
 
 // rewriteToRelay changes the request into one for a relay's page, so that the browser reloads that page and not the search.
