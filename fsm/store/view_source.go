@@ -26,6 +26,11 @@ func (v *View) AgentOf(e *binding.Entry) string {
 	return ""
 }
 
+// IsEndedElsewhere reports whether another server has ended an active binding. A server that was down at the release still has such a binding.
+func (v *View) IsEndedElsewhere(duid []byte, e *binding.Entry) bool {
+	return v.facts().WasEnded(binding.Key{Prefix: e.Prefix, Delegated: e.Kind == binding.PD}, duid)
+}
+
 // Grace returns how long an overdue lease is kept.
 func (v *View) Grace() time.Duration { return time.Duration(v.sources.Grace) * time.Millisecond }
 

@@ -181,7 +181,9 @@ func TestOneSlipShutsNobodyOut(t *testing.T) {
 	})
 	apply(1, "in use: ::1 (relay here) at node1", "{version: 1, relays: ["+idle+"]}")
 	errtest.Must(t, s.ask(0, sceneQuery))
-	apply(0, "will no longer see 10 leases, 10 OF THEM ITS OWN", "{version: 1, relays: ["+here+"], requestors: [{prefixes: ['::1/128'], restricted: {links: ['3fff::/64']}}]}", "--force")
+	hiding := "{version: 1, relays: [" + here + "], requestors: [{prefixes: ['::1/128'], restricted: {links: ['3fff::/64']}}]}"
+	apply(1, "would no longer see 10 leases, 10 of them its own", hiding)
+	apply(0, "has version 2", hiding, "--force")
 	s.says("has version 3", "policy", "rollback")
 
 	cfg, _, err := config.Load(node.Config, nil)

@@ -145,6 +145,20 @@ func (v FactsView) DoubtOfClients(s *proof.Set, matches func(duid []byte, e *bin
 	return doubt
 }
 
+// WasEnded reports whether some server has ended a client's lease of an address, and has not had it since.
+func (v FactsView) WasEnded(k binding.Key, duid []byte) bool {
+	servers := v.Sources.Servers()
+	for concern := range copies.History {
+		if octets := v.Table.FindFacts(&table.FactsKey{Concern: concern, Address: record.AddressOf(k)}); octets != nil {
+			all, _ := new(copies.Codec).Read(nil, octets, &servers)
+			return slices.ContainsFunc(all, func(x copies.Fact) bool {
+				return x.End != copies.NoEnd && !x.Held && !x.Renewed && bytes.Equal(x.DUID, duid)
+			})
+		}
+	}
+	return false
+}
+
 // AddToStatus adds the IPv4 leases of a source that get no answer.
 func (v FactsView) AddToStatus(name string, status *proof.Status) {
 	v.eachWithheld(func(a *record.Address, all copies.Facts) bool {

@@ -177,7 +177,7 @@ func refusesMore(before, after *leasequery.Requestor, r *adminv1.AnsweredRequest
 		slices.ContainsFunc(r.GetQueryTypes(), func(t uint32) bool { return before.Allows(dhcpv6.QueryType(t)) && !after.Allows(dhcpv6.QueryType(t)) })
 }
 
-// noteLosses adds notes on what a requestor will no longer see, although it may still ask.
+// noteLosses adds what a requestor will no longer see, although it may still ask. Only the loss of its own leases is more than a note.
 func (u *usage) noteLosses(who string, before, after *leasequery.Requestor, r *adminv1.AnsweredRequestor) {
 	note := func(format string, args ...any) {
 		u.notes = append(u.notes, who+" will no longer "+fmt.Sprintf(format, args...))
@@ -202,7 +202,8 @@ func (u *usage) noteLosses(who string, before, after *leasequery.Requestor, r *a
 		note("see leases outside its new restriction; they were not counted")
 	default:
 		if all, own, links := u.leases().Hidden(r, before.Restricted, after.Restricted); own > 0 {
-			note("see %s, %d OF THEM ITS OWN, on %s", binding.FormatCount(all, "lease", "leases"), own, strings.Join(policydoc.Shorten(links, 5), ", "))
+			u.losing = append(u.losing, fmt.Sprintf("%s would no longer see %s, %d of them its own, on %s", who, binding.FormatCount(all, "lease", "leases"), own,
+				strings.Join(policydoc.Shorten(links, 5), ", ")))
 		} else if all > 0 {
 			note("see %s, on %s", binding.FormatCount(all, "lease", "leases"), strings.Join(policydoc.Shorten(links, 5), ", "))
 		}

@@ -184,6 +184,9 @@ func (w *walker) countClient(c *binding.Client) {
 		if e.Kind == binding.PD {
 			w.nested.count(w.view, w.census, c, e)
 		}
+		if e.IsUnshared {
+			w.unshared.count(w.view, w.census, c, e)
+		}
 		if g := w.count(c.Link, e); e.Valid != binding.Infinity && (newest == nil || mattersMore(e, newest)) {
 			newest, group = e, g
 		}
@@ -249,9 +252,6 @@ func (w *walker) count(id binding.LinkID, e *binding.Entry) *renewals.Group {
 	}
 	if a := e.Prefix.Addr(); a.Is4() && slices.ContainsFunc(w.table.Pools(id), func(p netip.Prefix) bool { return p.Contains(a) }) {
 		on.pooled++
-	}
-	if e.IsUnshared {
-		w.unshared.count(w.view, w.census, id, e)
 	}
 	relayID4, relayed := readRelayData(e)
 	if !relayed {

@@ -146,7 +146,7 @@ func (j *joinedRelays) findMissing(c *census, query leasequery.Rehearsal, asked 
 	return missing, refusal
 }
 
-// addressesOf returns the addresses from which a relay asks in one family. A prefix stands for those of its addresses that leases show.
+// addressesOf returns the addresses from which a relay asks in one family. A prefix stands for those of its addresses that leases or queries show.
 // DHCPv6 queries come from IPv4 addresses only if the relay has no others.
 func (j *joinedRelays) addressesOf(x *relay, c *census) (all []netip.Addr) {
 	prefixes := x.askingPrefixes()
@@ -155,11 +155,16 @@ func (j *joinedRelays) addressesOf(x *relay, c *census) (all []netip.Addr) {
 		if p.Addr().Is4() != (c.isIPv4 || !hasIPv6) {
 			continue
 		}
-		shown := c.addressesIn(p)
-		for _, s := range shown {
+		before := len(all)
+		for _, s := range c.addressesIn(p) {
 			all = append(all, s.address)
 		}
-		if len(shown) == 0 {
+		for _, q := range x.Queries {
+			if from, err := netip.ParseAddr(q.GetFrom()); err == nil && q.GetIpv4() == c.isIPv4 && p.Contains(from) && !slices.Contains(all, from) {
+				all = append(all, from)
+			}
+		}
+		if len(all) == before {
 			all = append(all, p.Addr())
 		}
 	}

@@ -88,7 +88,8 @@ func countOlder(view *store.View, q *adminv1.RelayQuery, before binding.Time) (n
 		for i := range c.Entries {
 			e := &c.Entries[i]
 			selected := query.By == binding.ByLinkAddress || e.Chain.HasRelayID(query.Value) || q.GetIpv4() && bytes.Equal(binding.ReadID4(c.DUID, e.Options, query.By), query.Value)
-			if selected && e.State == binding.Active && e.LastTransaction < before && binding.Remaining(e.Valid, e.LastTransaction, view.Clock().Add(clockSlack)) > 0 {
+			isInForce := e.State == binding.Active && binding.Remaining(e.Valid, e.LastTransaction, view.Clock().Add(clockSlack)) > 0
+			if selected && isInForce && e.LastTransaction < before && !view.IsEndedElsewhere(c.DUID, e) {
 				n++
 			}
 		}

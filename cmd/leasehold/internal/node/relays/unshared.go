@@ -27,7 +27,7 @@ type holderCount struct {
 }
 
 // count counts an active lease for which the store knows only one server.
-func (u *unsharedCount) count(view *store.View, c *census, id binding.LinkID, e *binding.Entry) {
+func (u *unsharedCount) count(view *store.View, c *census, client *binding.Client, e *binding.Entry) {
 	for len(u.holders) <= int(e.Source) {
 		u.holders = append(u.holders, new([256]*holderCount))
 	}
@@ -43,6 +43,10 @@ func (u *unsharedCount) count(view *store.View, c *census, id binding.LinkID, e 
 	if int64(e.Changed)+sharingTime > h.CompleteMs || binding.Remaining(e.Valid, e.LastTransaction, view.Clock()+sharingTime) == 0 {
 		return
 	}
+	if view.IsEndedElsewhere(client.DUID, e) { // Kea's sync deletes nothing. The copy does no harm, and runs out
+		return
+	}
+	id := client.Link
 	if h.Leases++; h.lastLink != id && len(h.Links) < maxListed && !slices.Contains(h.Links, c.nameOfLink(id)) {
 		h.Links = append(h.Links, c.nameOfLink(id))
 	}
