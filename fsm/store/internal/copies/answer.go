@@ -144,7 +144,17 @@ func (all Facts) isPassed(x *Fact) bool {
 			return false
 		}
 		mayBeSamePort := !x.HasPort || !y.HasPort || x.isAtPortOf(y)
-		return mayBeSamePort && (x.IsCopyOf(y) || (x.stampAfter(y) < 0 && x.At <= y.At))
+		isNoNewer := x.IsCopyOf(y) || (x.stampAfter(y) < 0 && x.At <= y.At)
+		return mayBeSamePort && (isNoNewer || all.hasMovedWithin(y.Server, x))
+	})
+}
+
+// hasMovedWithin reports whether a server has the client of x at another port, with the stamp of x. Its agent may have dropped the renewal x
+// for the move that followed in the same second.
+func (all Facts) hasMovedWithin(s *Server, x *Fact) bool {
+	return all.has(func(z *Fact) bool {
+		isElsewhere := x.HasPort && z.HasPort && !z.isAtPortOf(x)
+		return z.Server == s && !z.Passed && z.Stamp == x.Stamp && isElsewhere && z.IsOfClient(x)
 	})
 }
 

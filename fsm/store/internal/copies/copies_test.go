@@ -119,6 +119,36 @@ func TestExamples(t *testing.T) {
 	}
 }
 
+func TestDeletionEndsTheCopyOfARetiredSource(t *testing.T) {
+	for runs, want := range map[bool]string{false: "none", true: "1P"} {
+		p := newPair(true)
+		*p.reporters['A'].Server, p.reporters['B'].Server.HasPartner = copies.Server{Source: 2, Agent: "A", Runs: runs}, false
+		if got := p.describe(p.play("A+1P B+1P Bx1")); !strings.HasPrefix(got, want) {
+			t.Errorf("an agent runs for the former source: %v. The answer is %s, want %s", runs, got, want)
+		}
+	}
+}
+
+func TestRenewalInTheSecondOfAMoveDoesNotUndoIt(t *testing.T) {
+	p := newPair(false)
+	p.play("A+1Q B+1Q A+1P")
+	p.granted["1Q"] = p.granted["1P"] + 500 // only the agent of B reports the renewal
+	if got := p.describe(p.play("B+1Q")); got != "1P" {
+		t.Errorf("the answer is %s, want 1P", got)
+	}
+}
+
+func TestDeclineAfterASplit(t *testing.T) {
+	for steps, want := range map[string]string{"A+1P B+1P apart": "none", "apart B+1P": "1P"} {
+		p := newPair(false)
+		p.play(steps)
+		p.facts.NoteEnd(p.reporters['B'], &copies.Fact{Reason: binding.Declined, EndAt: p.now}, p.now)
+		if got := p.describe(p.play("healed")); got != want {
+			t.Errorf("%s, and a decline at B: %s, want %s", steps, got, want)
+		}
+	}
+}
+
 func TestFactsGoWhenTheirLeasesHaveRunOut(t *testing.T) {
 	p := newPair(true)
 	p.play("apart A+1P B+2Q healed A+2Q A-2 B-2")

@@ -91,10 +91,10 @@ func (all Facts) keptUntil(x *Fact, now Time) Time {
 	return min(x.Expiry(), x.Seen+record.KeepEarlyEndFor)
 }
 
-// IsHistory reports whether x is gone for good, and its server has since had a later lease.
+// IsHistory reports whether x is gone for good, and its server has since had a later lease. An end without a lease still waits for looks.
 func (x *Fact) IsHistory() bool {
 	isOver := x.Passed || (x.Renewed && x.End != NoEnd)
-	return isOver && x.Use == Gone && !x.Held && (x.Settled || x.Renewed)
+	return x.HasLease() && isOver && x.Use == Gone && !x.Held && (x.Settled || x.Renewed)
 }
 
 // Concern says why readers or the next look must find an address.

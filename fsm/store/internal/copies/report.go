@@ -242,7 +242,7 @@ func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 			return
 		}
 		if r.Reason == binding.Declined && held.mayBeAtPartner() && !held.WasTogether() { // it may be that of the partner's client
-			held.end(max(held.End, Overwritten), binding.Reassigned, held.At, now)
+			held.end(max(held.End, Overwritten), binding.Declined, held.At, now)
 			return
 		}
 		r.DUID, r.IAID, r.ClientID = held.DUID, held.IAID, held.ClientID
