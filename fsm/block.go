@@ -13,7 +13,7 @@ import (
 // A snapshot is a header and blocks. Numbers are big endian.
 //
 //	 0 magic       8  "LHSNAP\r\n"
-//	 8 version     2  1 to 10, by level: see snapshotVersions
+//	 8 version     2  1 to 11, by level: see snapshotVersions
 //	10 level       2  the active level; zero in version 1, which is written at level 1
 //	12 cluster    16  the cluster's UUID; zero before the cluster was founded
 //	28 index       8  of the newest applied entry
@@ -38,7 +38,7 @@ const (
 
 	sectionSettings  = 1   // as in a settings entry; no data before the cluster is founded
 	sectionSources   = 2   // the sessions of sources
-	sectionStore     = 3   // the binding store
+	sectionStore     = 3   // the binding store; from version 11 on as a Zstandard stream (RFC 8878)
 	sectionChain     = 4   // the rolling hash; not in version 1
 	sectionDocuments = 5   // from version 6 on
 	sectionEnd       = 255 // the totals

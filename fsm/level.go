@@ -20,7 +20,7 @@ const (
 )
 
 // snapshotVersions is the version of the snapshots of each level.
-var snapshotVersions = [MaxLevel + 1]uint16{1: 1, 2, 3, 3, 3, 4, 5, 6, 7, 8, 9, 10, 10, 10, 10}
+var snapshotVersions = [MaxLevel + 1]uint16{1: 1, 2, 3, 3, 3, 4, 5, 6, 7, 8, 9, 10, 10, 10, 11}
 
 // switches returns the rules of the active format level.
 func (f *FSM) switches() level.Switches { return SwitchesAt(f.Level()) }

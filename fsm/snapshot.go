@@ -62,10 +62,14 @@ func (s *snapshot) write(w io.Writer) error {
 		kind byte
 		data io.WriterTo
 	}
+	var bindings io.WriterTo = s.view
+	if s.header.level >= zstdLevel {
+		bindings = compressed{s.view}
+	}
 	sections := []section{
 		{sectionSettings, bytes.NewReader(s.settings)},
 		{sectionSources, bytes.NewReader(s.sources)},
-		{sectionStore, s.view},
+		{sectionStore, bindings},
 		{sectionChain, bytes.NewReader(s.chain)},
 		{sectionDocuments, bytes.NewReader(s.documents.append(nil))},
 	}
@@ -170,7 +174,11 @@ func readSnapshot(from io.Reader, convert bool) (restored, error) {
 	if err := b.section(sectionStore); err != nil {
 		return restored{}, err
 	}
-	if r.store, err = store.Restore(b); err != nil {
+	restore := store.Restore
+	if h.level >= zstdLevel {
+		restore = restoreCompressed
+	}
+	if r.store, err = restore(b); err != nil {
 		return restored{}, fmt.Errorf("bindings: %w", err)
 	}
 	if h.level >= hashLevel {

@@ -165,7 +165,7 @@ func TestSnapshotThatDoesNotFitTogetherIsRefused(t *testing.T) {
 		text     string
 	}{
 		"text":                     {[]byte(strings.Repeat("not a snapshot ", 10)), "snapshot: header: corrupt: magic"},
-		"newer version":            {joined(with(head, 9, 11), blocks...), "snapshot: header: unknown format version: version 11, this node reads versions up to 10: run the newer version"},
+		"newer version":            {joined(with(head, 9, 12), blocks...), "snapshot: header: unknown format version: version 12, this node reads versions up to 11: run the newer version"},
 		"newer level":              {joined(with(with(head, 9, 4), 11, byte(MaxLevel)+1), blocks...), fmt.Sprintf("written at level %d, this node reads levels up to %d: run the newer version", MaxLevel+1, MaxLevel)},
 		"version 2 at level 1":     {joined(with(with(head, 9, 2), 11, 0), blocks...), "snapshot: header: corrupt: version and level 00020000"},
 		"version 2 at level 3":     {joined(with(with(head, 9, 2), 11, 3), blocks...), "snapshot: header: corrupt: version and level 00020003"},

@@ -187,7 +187,7 @@ func (s *Storage) beginReplay(snapshot uint64) error {
 }
 
 // SnapshotDue reports whether the log has grown so much since the newest snapshot that it is time for another: by as many octets
-// as that has, within bounds. So a node replays about as much as it restores, and writes about twice what the log has.
+// as that had before its compression, within bounds. So a node replays about as much as it restores, and spends little time on snapshots.
 func (s *Storage) SnapshotDue(most int64) (bool, error) {
 	grown := s.log.bytes.Load()
 	if s.snapshots.damaged.Load() {
@@ -203,7 +203,8 @@ func (s *Storage) SnapshotDue(most int64) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("list snapshots: %w", err)
 	}
-	return len(metas) == 0 || grown >= metas[0].Size, nil
+	const usualCompression = 4
+	return len(metas) == 0 || grown >= usualCompression*metas[0].Size, nil
 }
 
 // Close closes the log's file. Raft must have been shut down.

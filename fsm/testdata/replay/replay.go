@@ -12,6 +12,7 @@ import (
 	"reflect"
 
 	"github.com/hashicorp/raft"
+	"github.com/klauspost/compress/zstd"
 
 	"github.com/leasehold/leasehold/fsm"
 )
@@ -47,7 +48,7 @@ func (l Log) Run(restoreEvery int) (Digests, error) {
 		}
 		octets, err := snapshot(f)
 		if records {
-			state.add(octets)
+			state.add(uncompressed(octets, f.Level()))
 		}
 		if restores && err == nil {
 			f, read = newMachine(config, &readers, &local)
@@ -88,6 +89,30 @@ func snapshot(f *fsm.FSM) ([]byte, error) {
 	var to sink
 	err = s.Persist(&to)
 	return to.Bytes(), err
+}
+
+// uncompressed returns the data of a snapshot in a form that does not depend on the version of the compressor. See fsm/block.go.
+func uncompressed(snapshot []byte, level uint32) []byte {
+	const firstCompressed, header, blockHeader, storeSection, endSection = 15, 56, 13, 3, 255
+	if level < firstCompressed || len(snapshot) < header {
+		return snapshot
+	}
+	out := bytes.Clone(snapshot[:header])
+	var store []byte
+	for rest := snapshot[header:]; rest[0] != endSection; {
+		end := blockHeader + binary.BigEndian.Uint32(rest[5:])
+		if rest[0] == storeSection {
+			store = append(store, rest[blockHeader:end]...)
+		} else {
+			out = append(append(out, rest[0]), rest[blockHeader:end]...)
+		}
+		rest = rest[end:]
+	}
+	out, err := zstd.DecodeTo(out, store)
+	if err != nil {
+		panic(err)
+	}
+	return out
 }
 
 type digest struct{ octets []byte }

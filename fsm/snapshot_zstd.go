@@ -1,0 +1,50 @@
+package fsm
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/leasehold/leasehold/fsm/store"
+)
+
+const (
+	zstdLevel  = 15      // the first format level whose snapshots have a compressed store
+	zstdWindow = 1 << 20 // octets. What repeats is in neighbouring records
+)
+
+// compressed is a store that is written as a Zstandard stream.
+type compressed struct{ view *store.View }
+
+// WriteTo compresses the store into w. It returns the size before compression.
+func (c compressed) WriteTo(w io.Writer) (int64, error) {
+	z, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(zstdWindow),
+		zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false)) // the blocks have checksums
+	if err != nil {
+		return 0, err
+	}
+	n, err := c.view.WriteTo(z)
+	if err != nil {
+		return n, err
+	}
+	return n, z.Close()
+}
+
+// restoreCompressed reads what compressed has written. Other goroutines decompress while this one builds the store.
+func restoreCompressed(r io.Reader) (*store.Store, error) {
+	z, err := zstd.NewReader(r, zstd.WithDecoderMaxWindow(zstdWindow))
+	if err != nil {
+		return nil, err
+	}
+	defer z.Close()
+	s, err := store.Restore(z)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := io.ReadFull(z, make([]byte, 1)); !errors.Is(err, io.EOF) {
+		return nil, errors.Join(fmt.Errorf("%w: octets follow", ErrCorrupt), err)
+	}
+	return s, nil
+}
