@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -39,16 +40,17 @@ type paced struct {
 	raft.WithPreVote
 	raft.WithClose
 	Pacing
-	layer  *Layer
-	inbox  chan raft.RPC
-	known  uint64   // commit index of the last message without entries whose commit index was not lowered; only receive uses it
-	pulses sync.Map // by raft.ServerID: the result of pulse
+	layer    *Layer
+	inbox    chan raft.RPC
+	arriving *atomic.Pointer[arrivingSnapshot]
+	known    uint64   // commit index of the last message without entries whose commit index was not lowered; only receive uses it
+	pulses   sync.Map // by raft.ServerID: the result of pulse
 }
 
 // Pace returns the transport that the caller must give to Raft. This transport uses the callbacks in Pacing to slow Raft down while the
 // state machine is behind. The argument link is t itself, or a wrapper around t.
 func (t *Transport) Pace(link raft.Transport, pacing Pacing) raft.Transport {
-	p := &paced{Transport: link, WithPreVote: t, WithClose: t, Pacing: pacing, layer: t.layer, inbox: t.inbox}
+	p := &paced{Transport: link, WithPreVote: t, WithClose: t, Pacing: pacing, layer: t.layer, inbox: t.inbox, arriving: &t.arriving}
 	if l, ok := link.(raft.WithPreVote); ok {
 		p.WithPreVote = l
 	}
@@ -144,7 +146,7 @@ func (p *paced) passSnapshot(rpc raft.RPC, size int64) {
 		rpc.Respond(&raft.InstallSnapshotResponse{}, fmt.Errorf("read the beginning of a snapshot: %w", err))
 		return
 	}
-	rpc.Reader = data
+	rpc.Reader = &arrivingSnapshot{data: data, size: size, shown: p.arriving}
 	select {
 	case p.inbox <- rpc:
 	case <-p.layer.done:

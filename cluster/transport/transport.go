@@ -37,7 +37,8 @@ type Transport struct {
 	reaches atomic.Pointer[func(index uint64) bool]
 	lines   sync.Map // by raft.ServerID: the *indexLine to each server that was asked
 
-	handOvers sync.Map // by raft.ServerID: a *handOver
+	arriving  atomic.Pointer[arrivingSnapshot] // nil: none
+	handOvers sync.Map                         // by raft.ServerID: a *handOver
 }
 
 var (

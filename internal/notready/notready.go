@@ -16,7 +16,7 @@ const (
 	Disk      Kind = "disk"      // the disk with the node's log has stalled
 	NoVote    Kind = "no vote"   // only in /readyz/voter: the node wants a vote, and has none yet
 	Draining  Kind = "draining"  // the node is shutting down gracefully
-	Restoring Kind = "restoring" // the node is reading its newest snapshot
+	Restoring Kind = "restoring" // the node is reading its newest snapshot, or receiving the leader's
 	Stopping  Kind = "stopping"  // Raft or the HTTP server has shut down
 	Removed   Kind = "removed"   // the node was removed from the cluster
 	Revoked   Kind = "revoked"   // the other nodes refuse the node's certificate

@@ -46,6 +46,8 @@ type Facts struct {
 	Leads       bool
 	KnowsLeader bool
 	Unclear     string // why it cannot decide which cluster to join
+
+	SnapshotRead, SnapshotSize int64 // octets of a snapshot that is on its way from the leader
 }
 
 // Answer is what a relay's query gets.
@@ -184,6 +186,7 @@ func reasons(f *Facts, l Limits, answer Answer) (r Reasons) {
 	case f.HoldsReads != "" && f.Leads, f.LeaderHoldsReads:
 		return r | waiting
 	}
+	r.addIf(f.SnapshotSize > 0, restoring)
 	r.addIf(!f.KnowsLeader && !f.Leads, noLeader)
 	r.addIf(!f.Confirmed, replaying)
 	r.addIf(f.Confirmed, stale)

@@ -40,6 +40,7 @@ func (g *Gate) allFacts() Facts {
 		state := r.State()
 		_, leader := r.LeaderWithID()
 		f.RaftEnded = state == raft.Shutdown || g.replica.Stopping() // a last election or message may overwrite that state
+		f.SnapshotRead, f.SnapshotSize = g.replica.Link().Arriving()
 		f.Leads, f.KnowsLeader = state == raft.Leader, leader != ""
 	}
 	return f

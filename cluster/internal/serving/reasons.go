@@ -53,6 +53,10 @@ func explain(one Reasons, f *Facts) string {
 	case disk:
 		return notready.Disk.Reason(f.DiskStalled.Error())
 	case restoring:
+		if f.SnapshotSize > 0 {
+			return notready.Restoring.Reason(fmt.Sprintf("%d %% of the leader's snapshot have arrived, which has %.1f MB",
+				100*f.SnapshotRead/f.SnapshotSize, float64(f.SnapshotSize)/1e6))
+		}
 		return notready.Restoring.Reason("the newest snapshot is being read")
 	case stopping:
 		return notready.Stopping.Reason("raft has ended")

@@ -117,6 +117,8 @@ func nodeDown(o *adminv1.Overview) (out []*Finding) {
 			f.Cure, f.Commands = "Look whether it runs. If it does, the network or a firewall cuts it off. "+cureMTU+" On "+n.GetName()+":", []string{"systemctl status leasehold", "leasehold doctor"}
 		case isStarting(o, n) && !hasReason(n, notready.Diverged, notready.Removed, notready.Waiting, notready.Isolated):
 			continue
+		case hasReason(n, notready.Restoring):
+			f.Title, f.Cure, f.Commands = n.GetName()+" is loading a snapshot", "Wait, and stop no other node. Watch its progress:", []string{"leasehold status"}
 		case hasReason(n, notready.NoLeader) && Leader(o.GetStatus()) != "":
 			f.Title, f.Cure = n.GetName()+" does not hear the leader", fmt.Sprintf("Open its port %s (TCP) to all nodes. %s", port, cureMTU)
 		case hasReason(n, notready.Waiting):
