@@ -59,6 +59,7 @@ func runFeeder(cmd *cobra.Command, cfg config.Feeder, from string, nodes *cli.No
 	defer signal.Stop(hangup)
 	log := daemon.NewLogger(cmd.ErrOrStderr(), cfg.Log, new(slog.LevelVar))
 	defer daemon.FlushLog(log)
+	defer daemon.SaveMemory(log)()
 	for _, w := range warnings {
 		log.Warn("configuration", "from", from, "problem", w.String())
 	}

@@ -1,3 +1,3 @@
-// Package daemon holds the code shared by long-running commands: logging, notifications to systemd, and groups of services that
+// Package daemon holds the code shared by long-running commands: logging, memory, notifications to systemd, and groups of services that
 // start and stop together.
 package daemon

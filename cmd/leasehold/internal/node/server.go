@@ -75,11 +75,7 @@ func runServer(ctx context.Context, cfg config.Config, from *configOrigin, versi
 	n.origin = from
 	log.Info("node is starting", "name", cfg.Name, "id", n.node.ID(), "version", version, "leasequery", n.listeners.Leasequery.Addr().String(),
 		"grpc", n.listeners.GRPC.Addr().String(), "http", n.listeners.HTTP.Addr().String())
-	tuning, endTuning := context.WithCancel(context.Background())
-	var tuned sync.WaitGroup
-	tuned.Go(func() { tuneGC(tuning) })
-	defer tuned.Wait()
-	defer endTuning()
+	defer daemon.SaveMemory(log)()
 	stopSignals := make(chan os.Signal, 2)
 	defer signal.Stop(stopSignals)
 	return n.Run(ctx, hangup, func() <-chan os.Signal {
