@@ -55,7 +55,7 @@ func (m *benchRun) feedAndRenew() (rows []Row, err error) {
 	if err := measure("against.ingest", "new bindings in a new cluster", source); err != nil {
 		return nil, err
 	}
-	_, most, err := m.residentMemory()
+	_, most, err := m.settledMemory()
 	if err != nil {
 		return nil, err
 	}

@@ -56,7 +56,7 @@ func (m *benchRun) growBindings() error {
 		if err := m.growIngest(n); err != nil {
 			return err
 		}
-		_, most, err := m.residentMemory()
+		_, most, err := m.settledMemory()
 		if err != nil {
 			return err
 		}
@@ -180,7 +180,7 @@ func (m *benchRun) growRelays() error {
 	if err != nil {
 		return err
 	}
-	_, most, err := m.residentMemory()
+	_, most, err := m.settledMemory()
 	if err != nil {
 		return err
 	}

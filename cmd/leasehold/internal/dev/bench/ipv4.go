@@ -61,7 +61,7 @@ func (m *benchRun) measureMemory4(c *benchRun) error {
 	start := func() error { return c.cluster.Start(c.ctx) }
 	note := func(key, when string) func() error {
 		return func() error {
-			_, most, err := c.residentMemory()
+			_, most, err := c.settledMemory()
 			if err == nil {
 				name := fmt.Sprintf("memory of a whole node, the largest of three, with %d IPv4 leases with option 82, %s", c.Bindings, when)
 				m.note(row(key, name, float64(most-c.emptyMemory)/float64(c.Bindings), "octets a lease", 0, ""))

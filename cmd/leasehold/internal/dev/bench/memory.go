@@ -2,8 +2,10 @@ package bench
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"strings"
+	"time"
 )
 
 // measureMemory fills the cluster, and records the lowest and the highest memory per binding among the nodes.
@@ -11,20 +13,43 @@ func (m *benchRun) measureMemory() error {
 	if err := m.fill(m.Bindings); err != nil {
 		return err
 	}
-	least, most, err := m.residentMemory()
+	least, most, err := m.settledMemory()
+	if err != nil {
+		return err
+	}
+	_, peak, err := m.readMemories(memoryPeak)
 	if err != nil {
 		return err
 	}
 	per := func(octets int64) float64 { return float64(octets-m.emptyMemory) / float64(m.Bindings) }
 	m.note(row("memory.largest", fmt.Sprintf("memory of a whole node, the largest of three, with %d bindings", m.Bindings), per(most), octetsPerBinding, 0, ""))
 	m.note(row("memory.smallest", fmt.Sprintf("memory of a whole node, the smallest of three, with %d bindings", m.Bindings), per(least), octetsPerBinding, 0, ""))
+	m.note(row("memory.peak", fmt.Sprintf("peak memory of any node, with %d bindings", m.Bindings), per(peak), octetsPerBinding, 0, ""))
 	return nil
 }
 
-// residentMemory returns the lowest and the highest resident memory among the nodes, in octets.
-func (m *benchRun) residentMemory() (least, most int64, err error) {
+// settledMemory returns the resident memory of the smallest and the largest node, in octets. Each is the lowest of several readings, because a
+// node needs more for a few seconds after a feed, while it counts its leases or writes a snapshot.
+func (m *benchRun) settledMemory() (least, most int64, err error) {
+	const readings = 15
+	least, most = math.MaxInt64, math.MaxInt64
+	for range readings {
+		if err := wait(m.ctx, m.scaled(time.Second)); err != nil {
+			return 0, 0, err
+		}
+		smallest, largest, err := m.readMemories(memoryNow)
+		if err != nil {
+			return 0, 0, err
+		}
+		least, most = min(least, smallest), min(most, largest)
+	}
+	return least, most, nil
+}
+
+// readMemories returns the lowest and the highest memoryNow or memoryPeak among the nodes, in octets.
+func (m *benchRun) readMemories(field string) (least, most int64, err error) {
 	for i, n := range m.cluster.Nodes {
-		octets, err := readMemory(n.PID, memoryNow)
+		octets, err := readMemory(n.PID, field)
 		if err != nil {
 			return 0, 0, err
 		}

@@ -118,7 +118,7 @@ func (c Config) start(ctx context.Context, name string) (*benchRun, error) {
 	if _, err := m.awaitStableLeader(0); err != nil {
 		return nil, errors.Join(err, m.killCluster())
 	}
-	if m.emptyMemory, _, err = m.residentMemory(); err != nil {
+	if m.emptyMemory, _, err = m.readMemories(memoryNow); err != nil {
 		return nil, errors.Join(err, m.killCluster())
 	}
 	return m, nil
