@@ -84,9 +84,11 @@ type conn struct {
 	partial    bool      // its last answer was partial
 	hurried    bool      // it must not linger: too many that made room do
 
-	delivery delivery
-	retries  retries      // what the kernel was told last; of whoever watches
-	silence  atomic.Int64 // for how many nanoseconds the peer has acknowledged nothing; 0 when it does
+	delivery   delivery
+	retries    retries      // what the kernel was told last; of whoever watches
+	silence    atomic.Int64 // for how many nanoseconds the peer has acknowledged nothing; 0 when it does
+	hasWritten atomic.Bool  // since watch has last asked the kernel
+	quietTurns int          // for how many more turns watch need not ask, unless something is written; of whoever watches
 
 	subscription *query // has the connection for itself; nil without one
 	news         news   // the subscription may have something to tell

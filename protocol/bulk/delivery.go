@@ -57,6 +57,13 @@ func (c *conn) recordArrived(now time.Time) {
 	d.awaited = slices.Delete(d.awaited, 0, n)
 }
 
+// hasAllArrived reports whether the last measurement has found everything acknowledged. It is false if there was none.
+func (d *delivery) hasAllArrived() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.written > 0 && d.acked >= d.written && len(d.awaited) == 0
+}
+
 // position returns how many octets have been written to the connection.
 func (c *conn) position() uint64 {
 	if c.server.config().Queries == nil {

@@ -10,6 +10,8 @@ const (
 	watchEvery = time.Second
 	// peerTimeout is from when on a silent peer's place may be taken by somebody else.
 	peerTimeout = 5 * time.Second
+	// quietPerTurn is about how many subscribers with nothing on its way are checked in one turn. Each costs three system calls.
+	quietPerTurn = 256
 )
 
 // watchPeers looks after TCP connections whose peers acknowledge nothing, until ctx ends. The way to them may be
@@ -39,16 +41,26 @@ func (s *Server) watchPeers(ctx context.Context) {
 // watch notes for how long the peer of a TCP connection has been silent, and gives it up when that is too long. admission.mu
 // is held.
 func (c *conn) watch() {
-	c.checkDelivery(time.Now())
 	patience := c.patience()
-	if tc, ok := c.socket.(*net.TCPConn); ok {
-		c.silence.Store(int64(c.retries.silence(tc, patience)))
+	if c.quietTurns--; c.hasWritten.Swap(false) || c.quietTurns < 0 {
+		c.askKernel(patience)
 	}
 	if time.Duration(c.silence.Load()) >= patience || c.requestor != nil && c.requestor.waiting.Load() > 0 && c.holdsQuery() {
 		c.giveUp()
 	}
 	if !c.isSilent() && c.news.held.Swap(false) {
 		signal(c.wake)
+	}
+}
+
+// askKernel finds out what the peer has acknowledged. admission.mu is held.
+func (c *conn) askKernel(patience time.Duration) {
+	c.checkDelivery(time.Now())
+	if tc, ok := c.socket.(*net.TCPConn); ok {
+		c.silence.Store(int64(c.retries.silence(tc, patience)))
+	}
+	if c.quietTurns = 0; c.subscribed() && c.silence.Load() == 0 && c.delivery.hasAllArrived() {
+		c.quietTurns = len(c.server.admission.conns) / quietPerTurn
 	}
 }
 

@@ -8,26 +8,53 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
+)
+
+// routeChecks is about how many known routes one call of checkRoutes checks again. Each check opens a socket.
+const routeChecks = 64
+
+// route is what the node knows of its way to a relay.
+type route uint8
+
+const (
+	unchecked route = iota
+	neverRouted
+	routed
+	lostRoute
 )
 
 // checkRoutes sets NoRoute for each relay to which this node had a route, and now has none. The next connection of such a relay would fail
 // without appearing in the query log. An address that never had a route in the main table, as with policy routing, is not marked.
 func (s *Service) checkRoutes(requestors []*adminv1.Requestor) {
 	s.mu.Lock()
-	before := s.routed
+	before, turn := s.routes, s.routeTurn
+	s.routeTurn++
 	s.mu.Unlock()
-	routed := map[string]bool{}
+	routes, turns := make(map[netip.Addr]route, len(before)), uint64(1+len(requestors)/routeChecks)
 	for _, r := range requestors {
-		if a, err := netip.ParseAddr(r.GetAddress()); err == nil && r.GetAllowed() && diagnose.AskedItself(r.GetQueries()) {
-			has, had := s.hasRoute(a), before[r.GetAddress()]
-			routed[r.GetAddress()], r.NoRoute = has || had, had && !has
+		a, err := netip.ParseAddr(r.GetAddress())
+		if err != nil || !r.GetAllowed() || !diagnose.AskedItself(r.GetQueries()) {
+			continue
 		}
+		state := before[a]
+		switch isDue := state == unchecked || state == lostRoute || xxhash.Sum64String(r.GetAddress())%turns == turn%turns; {
+		case !isDue:
+		case s.hasRoute(a):
+			state = routed
+		case state == unchecked:
+			state = neverRouted
+		case state == routed:
+			state = lostRoute
+		}
+		routes[a], r.NoRoute = state, state == lostRoute
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.routed = routed
+	s.routes = routes
 }
 
 // hasRoute reports whether the kernel has a route to a. It connects a UDP socket, which sends nothing.
