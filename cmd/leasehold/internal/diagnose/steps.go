@@ -101,7 +101,8 @@ func stepFailedByFinding(r *adminv1.Relay, findings []*Finding, ids ...string) (
 		aboutItsSource := f.GetAbout() == Source && slices.Contains(r.GetSources(), f.GetSubject())
 		concerns := aboutAllRelays || aboutThisRelay || aboutItsSource
 		if f.GetId() == SourceInDoubt {
-			concerns = concerns && f.GetSeverity() != Note && slices.ContainsFunc(r.GetQueries(), (*adminv1.RelayQuery).GetIpv4)
+			usesIPv4 := r.GetLeasesIpv4() > 0 || slices.ContainsFunc(r.GetQueries(), (*adminv1.RelayQuery).GetIpv4)
+			concerns = concerns && f.GetSeverity() != Note && usesIPv4
 		}
 		if concerns && slices.Contains(ids, f.GetId()) {
 			return stepOfFinding(f), true

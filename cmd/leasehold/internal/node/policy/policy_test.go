@@ -93,10 +93,11 @@ func TestEffectsOfAChange(t *testing.T) {
 		fileOf(t, "node1", "{}", &adminv1.ConnectedRequestor{Address: "::a"}, &adminv1.ConnectedRequestor{Address: "::c"}, &adminv1.ConnectedRequestor{Address: "::d", Subscribed: true}),
 		fileOf(t, "node2", `{relay_data: always, sensitive_options: [79], requestors: [{name: old, prefixes: ["::a/128", "::d/128"]}]}`, &adminv1.ConnectedRequestor{Address: "::a"}),
 		{Node: "node3", Error: "refused"},
-	}, &usage{})
+	}, &usage{leases: func() Leases { return nil }})
 	errtest.Must(t, err)
 	if d := cmp.Diff([]string{
 		"::a (relay a) at node1", "::d (requestor p) at node1",
+		"the leases were not counted, so relays may lose some",
 		"::c may still ask: p in the policy covers it",
 		"node3 does not answer. It obeys before it is ready again; its file and its requestors were not compared",
 		"the file of node2 has the stanza old, which counts there for ::d",
@@ -173,7 +174,7 @@ func TestRequestorsInUseAreProtected(t *testing.T) {
 		cmts + "\nrequestors: [{prefixes: [192.0.2.0/24], restricted: {}}]":         1,
 	} {
 		next, out := load(t, text), &adminv1.ChangePolicyResponse{}
-		errtest.Must(t, addEffects(out, old, next, policydoc.Diff(old, next), []*adminv1.PolicyFile{file}, &usage{}))
+		errtest.Must(t, addEffects(out, old, next, policydoc.Diff(old, next), []*adminv1.PolicyFile{file}, &usage{leases: func() Leases { return nil }}))
 		if len(out.GetShutOut()) != shutOut {
 			t.Errorf("%s shuts out %q, want %d", text, out.GetShutOut(), shutOut)
 		}

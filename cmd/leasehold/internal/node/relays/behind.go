@@ -24,7 +24,7 @@ func (s *Service) LeasesBehind(ctx context.Context, view *store.View, name strin
 	if c == nil {
 		return nil, status.FromContextError(ctx.Err()).Err()
 	}
-	if max(len(c.paths), len(c.ipv4.paths)) == maxPaths {
+	if c.isFull() {
 		return nil, status.Errorf(codes.ResourceExhausted, "the leases have more than %d different links and relays, so some count for no relay", maxPaths)
 	}
 	return c.leasesOf(joinRelays(roster, records, c, time.Now()).named(name)), nil

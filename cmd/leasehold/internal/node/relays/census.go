@@ -360,6 +360,9 @@ func (w *walker) addPath(id binding.LinkID, e *binding.Entry) int {
 	return i
 }
 
+// isFull reports whether some leases count for no relay.
+func (c *census) isFull() bool { return max(len(c.paths), len(c.ipv4.paths)) == maxPaths }
+
 // addressesIn returns the relay addresses that are in a prefix, with their paths.
 func (c *census) addressesIn(p netip.Prefix) []pathAddress {
 	i, _ := slices.BinarySearchFunc(c.byAddress, p.Masked().Addr(), func(s pathAddress, a netip.Addr) int { return s.address.Compare(a) })

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/renewals"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/test/errtest"
@@ -43,6 +44,13 @@ func onlyIPv4(t *testing.T) *census {
 	return takeCensus(t.Context(), view, new(renewals.Tracker))
 }
 
+func rosterOf(t *testing.T, relays ...config.Relay) *roster {
+	p := config.Policy{Relays: relays}
+	requestors, err := policydoc.Requestors(p, nil)
+	errtest.Must(t, err)
+	return newRoster(p, requestors, true)
+}
+
 func TestRelaysThatAskForIPv4(t *testing.T) {
 	now, c := time.Now(), onlyIPv4(t)
 	outcome := func(kind querylog.Kind, by dhcpv6.QueryType, value string, end querylog.End, leases uint64, ago time.Duration) querylog.Outcome {
@@ -70,7 +78,7 @@ func TestRelaysThatAskForIPv4(t *testing.T) {
 		for i := range tc.outcomes {
 			asked.Queries = append(asked.Queries, queryOf(&tc.outcomes[i]))
 		}
-		j := joinRelays(newRoster(config.Policy{Relays: []config.Relay{{Name: "cmts", Addresses: []string{asked.Address}}}}, &leasequery.Policy{}, true), queryRecords{requestors: []*adminv1.Requestor{asked}}, c, now)
+		j := joinRelays(rosterOf(t, config.Relay{Name: "cmts", Addresses: []string{asked.Address}}), queryRecords{requestors: []*adminv1.Requestor{asked}}, c, now)
 		report, relay := j.report(), j.list("cmts")[0]
 		var ids []string
 		for _, f := range diagnose.Find(&adminv1.Overview{Relays: report}) {
@@ -135,7 +143,7 @@ func TestLeasesOfRelaysThatHaveNotAsked(t *testing.T) {
 			m.requestors = []*adminv1.Requestor{{Address: tc.asker, Allowed: true, Queries: []*adminv1.RelayQuery{{Kind: adminv1.RelayQuery_UDP}}}}
 		}
 		var got []string
-		for _, x := range joinRelays(newRoster(config.Policy{Relays: tc.policy}, &leasequery.Policy{}, true), m, c, time.Now()).list(tc.search) {
+		for _, x := range joinRelays(rosterOf(t, tc.policy...), m, c, time.Now()).list(tc.search) {
 			got = append(got, fmt.Sprint(x.GetName(), " ", x.GetLeases()))
 		}
 		if strings.Join(got, ", ") != tc.want {

@@ -22,14 +22,14 @@ type policyJudge struct {
 	answersIPv4 bool
 }
 
-// Leases returns what judges a change of the policy. It returns nil if the node has not caught up, or ctx ends.
+// Leases returns what judges a change of the policy. It returns nil if the node has not caught up, cannot count all leases, or ctx ends.
 func (s *Service) Leases(ctx context.Context) policy.Leases {
 	if _, caughtUp := s.config.Node.Fresh(); !caughtUp {
 		return nil
 	}
 	view := s.config.Node.StaleView()
 	defer view.Release()
-	if c := s.counter.getAtOnce(ctx, view); c != nil {
+	if c := s.counter.getAtOnce(ctx, view); c != nil && !c.isFull() {
 		return policyJudge{c, s.config.IPv4}
 	}
 	return nil
@@ -44,18 +44,56 @@ func (c policyJudge) Losses(old, next policy.Rules) (out []policy.Loss) {
 	for i := range next.Relays {
 		entries[next.Relays[i].Name] = &next.Relays[i]
 	}
-	for i := range old.Relays {
-		was := before.rehearsedRelay(&old.Relays[i])
-		will := configuredRelay(cmp.Or(entries[was.Name], was.entry))
+	compare := func(entry, nextEntry *config.Relay) (found []policy.Loss) {
+		was, will := before.rehearsedRelay(entry), configuredRelay(nextEntry)
 		will.families = was.families
 		after.rehearse(will)
 		for _, r := range will.Rehearsals {
-			if lacked := was.familyOf(&adminv1.RelayQuery{Ipv4: r.GetIpv4()}).missing; r.GetMissing() > lacked {
-				out = append(out, policy.Loss{Relay: was.Name, Leases: r.GetMissing() - lacked, Rehearsal: r})
+			family := &adminv1.RelayQuery{Ipv4: r.GetIpv4()}
+			if lost := c.ofFamily(r.GetIpv4()).countLost(was.familyOf(family), will.familyOf(family)); lost > 0 {
+				found = append(found, policy.Loss{Relay: was.Name, Leases: lost, Rehearsal: r})
 			}
+		}
+		return found
+	}
+	for i := range old.Relays {
+		entry := &old.Relays[i]
+		nextEntry := cmp.Or(entries[entry.Name], entry)
+		delete(entries, entry.Name)
+		found := compare(entry, nextEntry)
+		if len(found) == 0 && c.losesNeededAddress(entry, nextEntry) {
+			found = compare(entry, entry)
+		}
+		out = append(out, found...)
+	}
+	for i := range next.Relays {
+		if entry := &next.Relays[i]; entries[entry.Name] != nil { // a new one may have been part of a group, or have had another name
+			out = append(out, compare(entry, entry)...)
 		}
 	}
 	return out
+}
+
+// countLost counts the leases that a relay got in one rehearsal, and lacks in the next.
+func (c *census) countLost(was, will *family) (leases uint64) {
+	for _, p := range was.parts(c) {
+		_, lacked := was.missingParts[p]
+		if _, lacks := will.missingParts[p]; lacks && !lacked {
+			leases += c.leasesIn(p)
+		}
+	}
+	return leases
+}
+
+// losesNeededAddress reports whether the next entry of a relay lacks an address that its leases show, or all of its IPv4 addresses.
+func (c *census) losesNeededAddress(entry, next *config.Relay) bool {
+	isIPv4 := func(p netip.Prefix) bool { return p.Addr().Is4() }
+	return slices.ContainsFunc(entry.Prefixes(), func(p netip.Prefix) bool {
+		if isIPv4(p) {
+			return !slices.ContainsFunc(next.Prefixes(), isIPv4)
+		}
+		return !slices.Contains(next.Prefixes(), p) && len(c.addressesIn(p)) > 0
+	})
 }
 
 // Behind implements policy.Leases. DHCPv4 servers do not store a relay's address, so an IPv4 relay has the leases of the link that its

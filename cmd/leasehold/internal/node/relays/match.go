@@ -42,6 +42,8 @@ type family struct {
 	byLinks    bool             // true if the leases were matched only by the relay's links, which other relays may share
 	certain    bool             // true if the policy or the relay data proves that the leases are this relay's
 	missing    uint64           // the leases that its rehearsal lacks
+
+	missingParts map[part]bool // of the rehearsal; true for those that a stanza hides
 }
 
 // classifyQueries fills in the queries, listings and round of each family of a relay.

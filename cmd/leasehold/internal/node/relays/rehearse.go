@@ -60,11 +60,11 @@ func (c *census) judge(judge leasequery.Judge, p part) (isSelected, isPermitted 
 
 // rehearse fills in the rehearsals of a relay whose leases are matched, and adds a problem for each that lacks leases.
 func (j *joinedRelays) rehearse(x *relay) {
+	if j.census == nil || j.census.isFull() {
+		return
+	}
 	for n := range x.families {
 		c := j.census.ofFamily(n == 1)
-		if c == nil {
-			return
-		}
 		r := j.rehearseFamily(x, c, n)
 		if r.GetLeases() > 0 && r.GetFrom() != "" {
 			x.Rehearsals = append(x.Rehearsals, r)
@@ -106,6 +106,7 @@ func (j *joinedRelays) rehearseFamily(x *relay, c *census, n int) *adminv1.Rehea
 			}
 		}
 	}
+	x.families[n].missingParts = missing
 	for _, p := range own {
 		leases := c.leasesIn(p)
 		isHidden, isMissing := missing[p]
@@ -150,7 +151,7 @@ func (j *joinedRelays) findMissing(c *census, query leasequery.Rehearsal, asked 
 // DHCPv6 queries come from IPv4 addresses only if the relay has no others.
 func (j *joinedRelays) addressesOf(x *relay, c *census) (all []netip.Addr) {
 	prefixes := x.askingPrefixes()
-	hasIPv6 := slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return p.Addr().Is6() })
+	hasIPv6 := slices.ContainsFunc(prefixes, isIPv6)
 	for _, p := range prefixes {
 		if p.Addr().Is4() != (c.isIPv4 || !hasIPv6) {
 			continue
@@ -158,6 +159,11 @@ func (j *joinedRelays) addressesOf(x *relay, c *census) (all []netip.Addr) {
 		before := len(all)
 		for _, s := range c.addressesIn(p) {
 			all = append(all, s.address)
+		}
+		if c.isIPv4 && x.isGroup() { // leases show no IPv4 relay, but each link has one
+			for link := range c.index().links.Subnets(p) {
+				all = append(all, link.Addr().Next())
+			}
 		}
 		for _, q := range x.Queries {
 			if from, err := netip.ParseAddr(q.GetFrom()); err == nil && q.GetIpv4() == c.isIPv4 && p.Contains(from) && !slices.Contains(all, from) {
@@ -181,13 +187,17 @@ func (j *joinedRelays) stanzaFor(x *relay, from netip.Addr) *leasequery.Requesto
 	return j.roster.stanzaOf(from.String(), cmp.Or(x.certified.GetCertificate(), j.roster.certificates[x.Name]))
 }
 
-// chooseQuery returns the query that a relay needs for its leases. A relay that sends a relay-id does so for bulk queries. Of any other,
-// nothing says how it asks, so any allowed type will do.
+// chooseQuery returns the query that a relay needs for its leases. A relay with a relay-id is assumed to ask by it. For other
+// relays, any allowed query type counts.
 func (j *joinedRelays) chooseQuery(x *relay, c *census, n int, stanza *leasequery.Requestor) leasequery.Rehearsal {
 	f, id := &x.families[n], x.policyRelayID()
 	isInLeases := func(ipv4 bool) bool { return len(j.census.ofFamily(ipv4).byRelayID[string(id)]) > 0 }
-	isForIPv6 := len(id) > 0 && !f.byLinks && !isInLeases(true) // then its leases lack it
-	if isInLeases(c.isIPv4) || !c.isIPv4 && isForIPv6 {
+	hasOnlyThisFamily := !f.byLinks
+	if c.isIPv4 {
+		hasOnlyThisFamily = !slices.ContainsFunc(x.prefixes, isIPv6)
+	}
+	isLackedByLeases := len(id) > 0 && hasOnlyThisFamily && !isInLeases(!c.isIPv4)
+	if isInLeases(c.isIPv4) || isLackedByLeases {
 		return leasequery.Rehearsal{Requestor: stanza, Type: dhcpv6.QueryByRelayID, RelayID: id}
 	}
 	types := []dhcpv6.QueryType{dhcpv6.QueryByLinkAddress, dhcpv6.QueryByAddress, dhcpv6.QueryByClientID, dhcpv6.QueryByRemoteID, dhcpv6.QueryByRelayID}
@@ -200,6 +210,8 @@ func (j *joinedRelays) chooseQuery(x *relay, c *census, n int, stanza *leasequer
 	}
 	return leasequery.Rehearsal{Requestor: stanza, Type: types[max(slices.IndexFunc(types, stanza.Allows), 0)]}
 }
+
+func isIPv6(p netip.Prefix) bool { return p.Addr().Is6() }
 
 func (c *census) nameOfLink(id binding.LinkID) string {
 	if prefixes := c.table.Prefixes(id); len(prefixes) > 0 {
