@@ -174,7 +174,7 @@ func (l *commitLosses) judge(name string, chain, ofPools []*commitBlock) {
 
 // check returns an error that names where dhcpd records no relay data, and one for each block that replaces statements of the site's own.
 // isWhole is false if a part of the configuration could not be read.
-func (c *commits) check(isWhole bool) (noRelayData error, replaced []error) {
+func (c *commits) check(isWhole bool) (replaced []error, noRelayData error) {
 	l := commitLosses{places: map[string][]string{}, seen: map[any]bool{}}
 	var ofPools []*commitBlock
 	for _, s := range c.scopes {
@@ -190,11 +190,11 @@ func (c *commits) check(isWhole bool) (noRelayData error, replaced []error) {
 		}
 	}
 	if len(l.causes) == 0 || c.isLoose || !isWhole && !c.hasOurs { // our lines may be in the part that was not read
-		return nil, l.replaced
+		return l.replaced, nil
 	}
 	for i, cause := range l.causes {
 		l.causes[i] = fmt.Sprintf("for %s, because %s", serverconf.Few(l.places[cause], ", "), cause)
 	}
-	return fmt.Errorf("dhcpd does not store relay data %s: queries by relay-id and remote-id miss these leases, and a client that moves stays at its old port "+
-		"(put Leasehold's lines into each block: see Relay data in docs/isc-dhcpd.md)", serverconf.Few(l.causes, ", and ")), l.replaced
+	return l.replaced, fmt.Errorf("dhcpd does not store relay data %s: queries by relay-id and remote-id miss these leases, and a client that moves stays at its old port "+
+		"(put Leasehold's lines into each block: see Relay data in docs/isc-dhcpd.md)", serverconf.Few(l.causes, ", and "))
 }

@@ -62,7 +62,7 @@ func readConfigOf(path string, family ingestv1.Family, variables []Variable, wat
 	case c.subnets > 0 && family != ipv4:
 		c.fixed.given6 = inPools(c.fixed.given6, c.links)
 		var replaced []error
-		c.noRelayData, replaced = c.commits.check(len(c.unread) == 0)
+		replaced, c.noRelayData = c.commits.check(len(c.unread) == 0)
 		c.skipped = append(replaced, c.skipped...)
 		return c, nil
 	case len(c.v4.Prefixes) > 0 && family != ipv6:
