@@ -81,7 +81,7 @@ func troubles(source, instance string, agents []Report, comparisons []store.Comp
 				until = "the last at " + time.UnixMilli(int64(c.Until)).UTC().Format(time.RFC3339)
 			}
 			out = append(out, trouble{LostLeases, fmt.Sprintf("this server no longer lists %s, and may have lost its data: the cluster keeps missing leases until they expire (%s). "+
-				"%s. Only if no client uses them, end them at once with: %s", binding.FormatCount(c.Missing, "lease", "leases"), until, wording.Refill(source), shell.Command("leasehold sources forget %s --missing", source))})
+				"%s. Only if no client uses them, end them at once with: %s", binding.FormatCount(c.Missing, "lease", "leases"), until, wording.Refill, shell.Command("leasehold sources forget %s --missing", source))})
 		}
 		for _, other := range c.Others {
 			if theirs := connected(other.Agent); theirs != nil && (unpaired(mine) || unpaired(theirs)) {

@@ -101,3 +101,6 @@ func (f *LeaseFile) AppendLine(dst []byte, l *Lease) (_ []byte, isRenamed bool, 
 func (f *LeaseFile) Has(p netip.Prefix) bool {
 	return f.subnets.OfAddress(p.Addr()) != nil || f.subnets.OfDelegated(p) != nil
 }
+
+// HasOtherLength reports whether the pool of a delegated prefix has another delegated-len. Kea may then give prefixes that overlap it.
+func (f *LeaseFile) HasOtherLength(p netip.Prefix) bool { return f.subnets.HasOtherLength(p) }

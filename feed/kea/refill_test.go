@@ -115,3 +115,22 @@ func TestLinesOfAnExport(t *testing.T) {
 		}
 	}
 }
+
+func TestSubnetOfALeaseIsThatOfItsPool(t *testing.T) {
+	f := leaseFileFor(t, `{"Dhcp4": {"subnet4": [{"id": 1, "subnet": "192.0.2.0/24", "pools": [{"pool": "192.0.2.16/28"}]},
+		{"id": 2, "subnet": "192.0.2.1/24", "pools": [{"pool": "192.0.2.32/28"}]}]}}`)
+	for address, want := range map[string]string{"192.0.2.17": "1", "192.0.2.33": "2"} {
+		if got := f.subnets.OfAddress(netip.MustParseAddr(address)).ID; string(got) != want {
+			t.Errorf("%s is in the subnet %s, want %s", address, got, want)
+		}
+	}
+}
+
+func TestPrefixWithAnotherLengthThanItsPool(t *testing.T) {
+	f := leaseFileFor(t, `{"Dhcp6": {"subnet6": [{"id": 1, "subnet": "2001:db8::/64", "pd-pools": [{"prefix": "3fff::", "prefix-len": 32, "delegated-len": 60}]}]}}`)
+	for prefix, want := range map[string]bool{"3fff::/56": true, "3fff::/60": false, "3fff:1::/56": false} {
+		if got := f.HasOtherLength(netip.MustParsePrefix(prefix)); got != want {
+			t.Errorf("%s: %v, want %v", prefix, got, want)
+		}
+	}
+}

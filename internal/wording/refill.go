@@ -1,8 +1,5 @@
 package wording
 
-import "github.com/leasehold/leasehold/internal/shell"
-
-// Refill is the cure for a source whose DHCP server has lost leases.
-func Refill(source string) string {
-	return "Give the server its leases back (docs/maintenance.md), or wait. For Kea, this writes them: " + shell.Command("leasehold export --kea-config FILE --source %s", source)
-}
+// Refill is the cure for a DHCP server that has lost leases. It names no source, because after a migration the server also has leases of a
+// former one.
+const Refill = "Give the server its leases back, or wait. For Kea, follow the steps in docs/maintenance.md: leasehold export --kea-config FILE"

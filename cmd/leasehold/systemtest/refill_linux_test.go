@@ -58,7 +58,7 @@ func refill(l *proofLab, s *proofSite) {
 	if s.database != nil {
 		file += filepath.Base(v.dir) // kea-admin makes a copy of that name in /tmp
 	}
-	v.host.Run("sh", "-c", `"$@" >"$0"`, file, v.binary, "export", "--kea-config", filepath.Join(v.dir, "conf"), "--source", s.name, l.clusterFlag())
+	v.host.Run("sh", "-c", `"$@" >"$0"`, file, v.binary, "export", "--kea-config", filepath.Join(v.dir, "conf"), l.clusterFlag())
 	if d := s.database; d != nil {
 		d.SQL(fmt.Sprint("DELETE FROM lease", family))
 		v.host.Run(needs(l.t, "kea-admin", "kea-admin"), "lease-upload", "pgsql", fmt.Sprint(-family), "-i", file,

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/gaissmai/bart"
+
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -115,6 +117,8 @@ func readConfig(text *FlatConfig) (*configReader, error) {
 
 // configReader reads the links of one configuration.
 type configReader struct {
+	delegatedLengths bart.Table[int] // by pool; 0 if it has no delegated-len
+
 	flat     *FlatConfig
 	family   scan.Family
 	json     scan.Reader

@@ -17,8 +17,10 @@ func (c *configReader) hasText() (bool, error) {
 // pools reads the value of pd-pools: [{"prefix": "2001:db8:8000::", "prefix-len": 40, "delegated-len": 56}].
 func (c *configReader) pools() (pools []netip.Prefix, err error) {
 	err = c.json.Array(func() error {
-		at, prefix, length := c.json.Offset(), "", uint64(0)
-		err := c.json.Members(scan.Members{"prefix": textInto(&c.json, &prefix), "prefix-len": into(&length, func() (uint64, error) { return c.json.Unsigned(128) })})
+		at, prefix := c.json.Offset(), ""
+		var length, delegated uint64
+		bits := func() (uint64, error) { return c.json.Unsigned(128) }
+		err := c.json.Members(scan.Members{"prefix": textInto(&c.json, &prefix), "prefix-len": into(&length, bits), "delegated-len": into(&delegated, bits)})
 		if err != nil {
 			return err
 		}
@@ -29,6 +31,7 @@ func (c *configReader) pools() (pools []netip.Prefix, err error) {
 			return nil
 		}
 		pools = append(pools, p)
+		c.delegatedLengths.Insert(p, int(delegated))
 		return nil
 	})
 	return pools, err

@@ -5,16 +5,24 @@ import (
 	"strconv"
 
 	"github.com/gaissmai/bart"
+
+	"github.com/leasehold/leasehold/fsm/binding"
 )
 
 // Subnet is a subnet as a lease names it.
 type Subnet struct {
 	Prefix netip.Prefix
 	ID     []byte // as text; empty if the configuration gives none
+
+	ranges []binding.Range
+	twin   *Subnet // an earlier one with the same prefix. Kea takes 192.0.2.0/24 and 192.0.2.1/24 for two
 }
 
 // SubnetIndex finds the subnet in which Kea would have a lease.
-type SubnetIndex struct{ byPrefix, byPool, byRelay bart.Table[*Subnet] }
+type SubnetIndex struct {
+	byPrefix, byPool, byRelay bart.Table[*Subnet]
+	delegatedLengths          *bart.Table[int]
+}
 
 // ReadSubnets reads the subnets of a configuration. The error is a *ConfigError.
 func ReadSubnets(text *FlatConfig) (*SubnetIndex, error) {
@@ -22,9 +30,10 @@ func ReadSubnets(text *FlatConfig) (*SubnetIndex, error) {
 	if err != nil {
 		return nil, err
 	}
-	x := new(SubnetIndex)
+	x := &SubnetIndex{delegatedLengths: &c.delegatedLengths}
 	for _, s := range c.subnets {
-		found := &Subnet{Prefix: s.prefix}
+		found := &Subnet{Prefix: s.prefix, ranges: binding.MergeRanges(s.ranges)}
+		found.twin, _ = x.byPrefix.Get(s.prefix)
 		if s.id != 0 {
 			found.ID = strconv.AppendUint(nil, uint64(s.id), 10)
 		}
@@ -39,10 +48,23 @@ func ReadSubnets(text *FlatConfig) (*SubnetIndex, error) {
 	return x, nil
 }
 
-// OfAddress returns the subnet that has an address, or nil.
+// OfAddress returns the subnet that has an address, or nil. If subnets overlap, the one with the address in a pool comes first.
 func (x *SubnetIndex) OfAddress(a netip.Addr) *Subnet {
+	for _, s := range x.byPrefix.Supernets(netip.PrefixFrom(a, a.BitLen())) {
+		for ; s != nil; s = s.twin {
+			if binding.InRanges(s.ranges, a) {
+				return s
+			}
+		}
+	}
 	s, _ := x.byPrefix.Lookup(a)
 	return s
+}
+
+// HasOtherLength reports whether a delegated prefix lies in a pool that delegates prefixes of another length.
+func (x *SubnetIndex) HasOtherLength(p netip.Prefix) bool {
+	length, _ := x.delegatedLengths.Lookup(p.Addr())
+	return length != 0 && length != p.Bits()
 }
 
 // OfDelegated returns the subnet that has a delegated prefix in a pool, or nil. A reserved prefix is in none: then the first address that shows

@@ -29,7 +29,7 @@ func Command() *cobra.Command {
 			"The file is whole, or nothing is written and the exit status is 1. Standard error names the leases that are outside of the\n" +
 			"configuration's subnets, and the addresses that have two clients. An overdue lease is written as if it were just renewed.\n" +
 			"See Give a DHCP server its leases back in docs/maintenance.md.",
-		Example: "  leasehold export --kea-config /etc/kea/kea-dhcp6.conf --source kea > kea-leases6.csv",
+		Example: "  leasehold export --kea-config /etc/kea/kea-dhcp6.conf > kea-leases6.csv",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if keaConfig == "" {
@@ -49,7 +49,7 @@ func Command() *cobra.Command {
 	return c
 }
 
-// run collects the lines in a temporary file. So no script takes half a list for whole, and another node can begin again.
+// run collects the lines in a temporary file. So a failure prints no partial file, and the export can start again at another node.
 func (e *export) run(cmd *cobra.Command, call *cli.AdminCall) error {
 	if call.JSON {
 		return errors.New("a lease file is no JSON: for that, use `leasehold bindings --json`")

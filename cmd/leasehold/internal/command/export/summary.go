@@ -21,8 +21,9 @@ type summary struct {
 	written, overdue uint64
 	octets           int64
 
-	outside, unusable, renamed, shared leaseList
+	outside, unusable, ofOthers, renamed, shared, otherLength leaseList
 
+	hasTwoClients map[string]bool // by address or prefix
 	outsideByLink map[string]uint64
 	incomplete    []*adminv1.Source
 }
@@ -65,14 +66,16 @@ func (s *summary) print(w io.Writer, file *kea.LeaseFile) {
 		terminal.Fprintf(w, "  Kea has subnets in a database. Let it save all with `config-write`, and name that file.\n")
 	}
 	say(s.unusable, "left out, because Kea takes no client with such a short identifier")
+	say(s.ofOthers, "of other sources left out, although in the configuration's subnets. Add their --source, or Kea may give them to new clients")
+	say(s.otherLength, "with another length than the delegated-len of their pool. Correct that, or Kea may give prefixes that overlap them")
 	say(s.renamed, "with quotes or control characters taken out of the host name")
-	say(s.shared, "with a second client, see `leasehold bindings --conflicts`; the file has what routers get")
+	say(s.shared, "given to two clients. The file has the client that routers get. See `leasehold bindings --conflicts`")
 	for _, source := range s.incomplete {
 		since := ""
 		if source.GetCompleteMs() > 0 {
 			since = " after " + time.UnixMilli(source.GetCompleteMs()).UTC().Format(time.RFC3339)
 		}
-		terminal.Fprintf(w, "leasehold: the cluster may lack leases that %s gave%s: see `leasehold sources`\n", source.GetName(), since)
+		terminal.Fprintf(w, "leasehold: the cluster may lack leases that %s gave%s: %s\n", source.GetName(), since, source.GetIncomplete())
 	}
 	if terminal.Fprintf(w, "leasehold: the file has %s", formatLeases(s.written)); s.overdue > 0 {
 		terminal.Fprintf(w, "; %d of them were overdue, and count as just renewed", s.overdue)

@@ -32,16 +32,16 @@ func (e *export) wants(source string) bool {
 
 // write writes the lease file with the leases of one node.
 func (e *export) write(ctx context.Context, node adminv1.AdminClient, w io.Writer) (*summary, error) {
-	found := new(summary)
+	found := &summary{hasTwoClients: map[string]bool{}}
 	if err := e.checkSources(ctx, node, found); err != nil {
+		return nil, err
+	}
+	if err := e.findConflicts(ctx, node, found); err != nil {
 		return nil, err
 	}
 	request := &adminv1.ListBindingsRequest{Consistent: e.consistent, RelayChains: true, ForServer: true, IpVersion: 6}
 	if e.file.IPv4 {
 		request.IpVersion = 4
-	}
-	if len(e.sources) == 1 {
-		request.Source = e.sources[0]
 	}
 	stream, err := node.ListBindings(ctx, request)
 	if err != nil {
@@ -55,9 +55,9 @@ func (e *export) write(ctx context.Context, node adminv1.AdminClient, w io.Write
 		case err != nil && !errors.Is(err, io.EOF):
 			return nil, err
 		case now == 0:
-			return nil, status.Error(codes.Unavailable, "its version does not send all that a server stores: upgrade it")
+			return nil, status.Error(codes.Unavailable, "this node is too old for an export: upgrade it")
 		case err != nil:
-			return found, e.findConflicts(ctx, node, found)
+			return found, nil
 		}
 		for _, b := range r.GetBindings() {
 			if lines, err = e.appendLine(lines, b, now, found); err != nil {
@@ -95,15 +95,19 @@ func (e *export) checkSources(ctx context.Context, node adminv1.AdminClient, fou
 }
 
 func (e *export) appendLine(dst []byte, b *adminv1.Binding, nowMS int64, found *summary) ([]byte, error) {
-	if !e.wants(b.GetSource()) {
-		return dst, nil
-	}
 	l, err := leaseOf(b, nowMS)
 	if err != nil {
 		return dst, err
 	}
+	name := cmp.Or(b.GetPrefix(), b.GetAddress())
+	if !e.wants(b.GetSource()) && !found.hasTwoClients[name] {
+		if e.file.Has(l.Prefix) {
+			found.ofOthers.add(name)
+		}
+		return dst, nil
+	}
 	dst, isRenamed, err := e.file.AppendLine(dst, &l)
-	switch name := cmp.Or(b.GetPrefix(), b.GetAddress()); {
+	switch {
 	case errors.Is(err, kea.ErrNoSubnet):
 		found.outside.add(name)
 		found.noteLink(b)
@@ -115,6 +119,12 @@ func (e *export) appendLine(dst []byte, b *adminv1.Binding, nowMS int64, found *
 		if found.written++; isRenamed {
 			found.renamed.add(name)
 		}
+		if found.hasTwoClients[name] {
+			found.shared.add(name)
+		}
+		if l.Kind == binding.PD && e.file.HasOtherLength(l.Prefix) {
+			found.otherLength.add(name)
+		}
 		if b.GetOverdue() {
 			found.overdue++
 		}
@@ -122,8 +132,7 @@ func (e *export) appendLine(dst []byte, b *adminv1.Binding, nowMS int64, found *
 	return dst, nil
 }
 
-// sameClock is by how many seconds a server's clock may differ from the cluster's, and its own time of a lease is still written. By that time
-// the cluster recognizes the lease when it comes back.
+// If a server's timestamp is within sameClock seconds of the cluster's, the server's is written. The cluster recognizes the lease by it.
 const sameClock = 5
 
 func leaseOf(b *adminv1.Binding, nowMS int64) (l kea.Lease, err error) {
@@ -150,14 +159,13 @@ func leaseOf(b *adminv1.Binding, nowMS int64) (l kea.Lease, err error) {
 	return l, nil
 }
 
+// findConflicts finds the addresses that a wanted source shares with a second client. Their leases are written, whichever source has won.
 func (e *export) findConflicts(ctx context.Context, node adminv1.AdminClient, found *summary) error {
 	r, err := node.ListConflicts(ctx, &adminv1.ListConflictsRequest{Consistent: e.consistent})
 	for _, c := range r.GetConflicts() {
-		name := cmp.Or(c.GetPrefix(), c.GetAddress())
-		p, _ := typed.AddressOrPrefix(name) // no subnet has what is none
 		isWanted := e.wants(c.GetWon().GetSource()) || e.wants(c.GetLost().GetSource())
-		if c.GetKind() == binding.ClientKind.String() && isWanted && e.file.Has(p) {
-			found.shared.add(name)
+		if c.GetKind() == binding.ClientKind.String() && isWanted {
+			found.hasTwoClients[cmp.Or(c.GetPrefix(), c.GetAddress())] = true
 		}
 	}
 	return err
