@@ -103,7 +103,7 @@ func outdates(y, x *Fact) bool {
 	case x.Server.Maintenance != 0:
 		return y.Seen >= x.Server.Maintenance
 	case x.Server.Source != y.Server.Source && !x.Server.Runs: // as after a migration
-		return y.End >= Deleted
+		return y.End >= Deleted && y.Server.Runs && !y.isInferred()
 	}
 	return !x.Held && (x.Unseen || !x.Server.Runs)
 }
