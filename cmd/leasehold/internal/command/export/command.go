@@ -41,8 +41,8 @@ func Command() *cobra.Command {
 			return e.run(cmd, &call)
 		},
 	}
-	call.Flags(c)
-	c.Flags().Lookup("timeout").DefValue, call.Timeout = "0s", 0
+	call.Flag = cli.AddNodesFlag(c, &call.Cluster, "")
+	c.Flags().DurationVar(&call.Timeout, "timeout", 0, "give up after this long (default: never)")
 	c.Flags().StringVar(&keaConfig, "kea-config", "", "the configuration file of the Kea that gets the leases")
 	c.Flags().StringArrayVar(&e.sources, "source", nil, "only the leases of this source; may be repeated (default: all)")
 	c.Flags().BoolVar(&e.consistent, "consistent", true, "fail unless the node has everything that was acknowledged")
@@ -51,9 +51,6 @@ func Command() *cobra.Command {
 
 // run collects the lines in a temporary file. So a failure prints no partial file, and the export can start again at another node.
 func (e *export) run(cmd *cobra.Command, call *cli.AdminCall) error {
-	if call.JSON {
-		return errors.New("a lease file is no JSON: for that, use `leasehold bindings --json`")
-	}
 	spool, err := os.CreateTemp("", "leasehold-export")
 	if err == nil {
 		defer spool.Close()
