@@ -17,7 +17,7 @@ func TestRestoreOntoFullDisk(t *testing.T) {
 		t.Skip("file systems can be mounted only by root")
 	}
 	c := clustertest.New(t, clustertest.Options{Voters: 1})
-	for i := range 10 {
+	for i := range 50 {
 		putLease(t, c, uint64(i+1), i*1000, 1000)
 	}
 	m := c.Member(0)
@@ -49,7 +49,7 @@ func TestRestoreOntoFullDisk(t *testing.T) {
 	}
 	m.Start()
 	c.WaitReady(m)
-	if got := bindings(t, m); got != 10_000 {
-		t.Errorf("%d bindings, want 10000", got)
+	if got := bindings(t, m); got != 50_000 {
+		t.Errorf("%d bindings, want 50000", got)
 	}
 }

@@ -67,6 +67,7 @@ type load struct {
 	t       *testing.T
 	cluster *localcluster.Cluster
 	streams []*stream
+	others  map[string]string // the clients of leases that the test has fed itself, as listed returns them
 	tolls   []*toll
 	stop    context.CancelFunc
 	asking  sync.WaitGroup
@@ -306,6 +307,7 @@ func (l *load) finish() {
 		}
 	}
 	want := map[string]string{}
+	maps.Copy(want, l.others)
 	for _, s := range l.streams {
 		s.want(want)
 	}

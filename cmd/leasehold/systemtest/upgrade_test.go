@@ -38,6 +38,7 @@ func TestRollingUpgrade(t *testing.T) {
 	order := leaderLast(c, leader)
 	pushTo(t, c, "red", `{"address":"192.0.2.9","mac":"02:00:00:00:00:01","valid":7200}`)
 	pushTo(t, c, "blue", `{"address":"192.0.2.9","mac":"02:00:00:00:00:02","valid":7200}`)
+	l.others = map[string]string{"192.0.2.9": listed(t, leader)["192.0.2.9"]}
 	replace(order[0], clitest.Binary(t))
 	replace(order[0], former)
 	said := startFormerAgent(t, former, c)

@@ -101,14 +101,14 @@ func TestListThatStartsAgainAndAgain(t *testing.T) {
 	var troubled []bool
 	errtest.Must(t, reader.Resync(t.Context(), "a test", func(_ context.Context, m input.Message) error {
 		if _, begins := m.(*input.Begin); begins {
-			if troubled = append(troubled, s.Condition().Trouble != ""); len(troubled) <= 3 {
+			if troubled = append(troubled, strings.Contains(s.Condition().Notice, "restart")); len(troubled) <= 3 {
 				restarts.Add(1)
 			}
 		}
 		return nil
 	}))
-	if !slices.Equal(troubled, []bool{false, false, true, true}) || s.Condition().Trouble != "" {
-		t.Errorf("trouble at the begin of each list: %v; afterwards %q", troubled, s.Condition().Trouble)
+	if !slices.Equal(troubled, []bool{false, false, true, true}) || strings.Contains(s.Condition().Notice, "restart") {
+		t.Errorf("a notice at the begin of each list: %v; afterwards %q", troubled, s.Condition().Notice)
 	}
 }
 

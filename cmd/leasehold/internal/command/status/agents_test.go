@@ -26,10 +26,10 @@ func TestAgentsForPeople(t *testing.T) {
 	var b bytes.Buffer
 	errtest.Must(t, printAgents(&b, someAgents()))
 	want := `
-SOURCE  AGENT  STATE           LAG   LAST CHANGE  LAST RESYNC  REFUSED  SKEW     SERVER SKEW  TROUBLE
-kea     kea-a  connected       0s    2s ago       1m3s ago     1+2      +0.012s  -3600.250s   -
-kea     kea-b  gone for 1m30s  20ms  never        never        0+0      +0.000s  -            connect: no such file
-kea     kea-c  silent for 31s  0s    never        never        0+0      +0.000s  -            -
+SOURCE  AGENT  STATE           LAG   LAST CHANGE  LAST RESYNC  REFUSED  SKEW     SERVER SKEW  VERSION  TROUBLE
+kea     kea-a  connected       0s    2s ago       1m3s ago     1+2      +0.012s  -3600.250s   -        -
+kea     kea-b  gone for 1m30s  20ms  never        never        0+0      +0.000s  -            -        connect: no such file
+kea     kea-c  silent for 31s  0s    never        never        0+0      +0.000s  -            -        -
 `
 	if diff := cmp.Diff(want, b.String()); diff != "" {
 		t.Error(diff)
