@@ -68,6 +68,7 @@ type routesBench struct {
 func newRoutesBench(b *testing.B) *routesBench {
 	lab := netlab.New(b)
 	r := &routesBench{B: b, host: lab.Host("router"), dir: lab.Dir(), binary: clitest.Binary(b)}
+	r.host.Sysctl("net/ipv6/conf/all/forwarding", "1")
 	r.host.Run("ip", "-batch", r.write("links", "link add cust1 up type veth peer name peer1\nlink set peer1 up\naddress add 2001:db8:1::1/64 dev cust1 nodad\n"))
 	r.host.Start(r.binary, "server", "--config", r.write("node.yaml",
 		fmt.Sprintf(`{name: node, data_dir: %q, active: {enabled: true, insecure: true}, requestors: [{name: router, prefixes: ["::1/128"]}]}`, filepath.Join(r.dir, "data"))))

@@ -202,6 +202,9 @@ func forwards(proc fs.FS) bool {
 	if setting(proc, "sys/net/ipv6/conf/all/forwarding") != 0 {
 		return true
 	}
-	forced, _ := fs.Glob(proc, "sys/net/ipv6/conf/*/force_forwarding") // since Linux 6.17 single interfaces can forward
-	return slices.ContainsFunc(forced, func(name string) bool { return setting(proc, name) > 0 })
+	// Since Linux 6.17 single interfaces can forward. A glob would list all settings of each, which takes a second for 4,000 sessions.
+	interfaces, _ := fs.ReadDir(proc, "sys/net/ipv6/conf")
+	return slices.ContainsFunc(interfaces, func(i fs.DirEntry) bool {
+		return setting(proc, "sys/net/ipv6/conf/"+i.Name()+"/force_forwarding") > 0
+	})
 }
