@@ -42,7 +42,7 @@ func (p *pair) Named(_ uint16, agent []byte) *copies.Server {
 }
 
 // play applies steps that are ten seconds apart, and lets both agents look after each. "A+1P": A has client 1 at port P. "A-1": it reports a
-// release. "Ax1": a deletion. "A=1P": it lists that lease after a restore.
+// release. "Ax1": a deletion. "A!": a decline without a client. "A=1P": it lists that lease after a restore.
 func (p *pair) play(steps string) (a copies.Answer) {
 	for step := range strings.FieldsSeq(steps) {
 		p.now += 10_000
@@ -63,8 +63,8 @@ func (p *pair) play(steps string) (a copies.Answer) {
 }
 
 func (p *pair) report(by copies.Reporter, verb byte, lease string) {
-	x := copies.Fact{DUID: []byte(lease[:1])}
-	if reason, isEnd := map[byte]binding.State{'-': binding.Released, 'x': binding.Deleted}[verb]; isEnd {
+	x := copies.Fact{DUID: []byte(lease[:min(len(lease), 1)])}
+	if reason, isEnd := map[byte]binding.State{'-': binding.Released, 'x': binding.Deleted, '!': binding.Declined}[verb]; isEnd {
 		x.Reason, x.EndAt = reason, p.now
 		p.facts.NoteEnd(&by, &x, p.now)
 		return
@@ -109,6 +109,10 @@ func TestExamples(t *testing.T) {
 		{"A+1P B+1P A+1Q B+1Q A=1P B=1P", "1Q", "1Q"},
 		{"A+1P B+1P A-1 B-1 A+2Q B+2Q A=1P B=1P", "2Q", "2Q"},
 		{"A+1P Ax1 apart", "none", "none"},
+		{"A+1P B+1P B!", "none", "silent"},
+		{"A+1P B+1P apart B!", "1P", "1P"},
+		{"A+1P B+1P apart B! healed A!", "none", "none"},
+		{"apart B+1P A+2Q A-2 healed B!", "1P", "silent"}, // B has got the decline of 2 from A
 	} {
 		for ipv4, want := range map[bool]string{false: tc.ipv6, true: tc.ipv4} {
 			p := newPair(ipv4)
@@ -135,17 +139,6 @@ func TestRenewalInTheSecondOfAMoveDoesNotUndoIt(t *testing.T) {
 	p.granted["1Q"] = p.granted["1P"] + 500 // only the agent of B reports the renewal
 	if got := p.describe(p.play("B+1Q")); got != "1P" {
 		t.Errorf("the answer is %s, want 1P", got)
-	}
-}
-
-func TestDeclineAfterASplit(t *testing.T) {
-	for steps, want := range map[string]string{"A+1P B+1P apart": "none", "apart B+1P": "1P"} {
-		p := newPair(false)
-		p.play(steps)
-		p.facts.NoteEnd(p.reporters['B'], &copies.Fact{Reason: binding.Declined, EndAt: p.now}, p.now)
-		if got := p.describe(p.play("healed")); got != want {
-			t.Errorf("%s, and a decline at B: %s, want %s", steps, got, want)
-		}
 	}
 }
 

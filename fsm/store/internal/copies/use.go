@@ -1,9 +1,6 @@
 package copies
 
-import (
-	"github.com/leasehold/leasehold/fsm/binding"
-	"github.com/leasehold/leasehold/fsm/store/internal/record"
-)
+import "github.com/leasehold/leasehold/fsm/store/internal/record"
 
 // Use says whether a client may still use a lease.
 type Use uint8
@@ -28,7 +25,7 @@ func (all Facts) useOf(x *Fact, now Time) (use Use, isSettled bool) {
 			isOutdated = isOutdated || hasOvertaken(y, x)
 			continue
 		}
-		isEnded = isEnded || needsNoPartner(y, x) || all.isOwnDecline(y)
+		isEnded = isEnded || needsNoPartner(y, x)
 		isOutdated = isOutdated || outdates(y, x)
 		if all.isConfirmed(y, x) || all.isTrueDeletion(y, x, now) {
 			isExplained = true
@@ -84,28 +81,24 @@ func needsNoPartner(y, x *Fact) bool {
 	return outdates(y, x) || (shareDatabase(y, x) && !y.isInferred())
 }
 
-// isOwnDecline reports whether the decline y is of its server's client. A partner that has had this client has given the address to no other.
-func (all Facts) isOwnDecline(y *Fact) bool {
-	return y.Reason == binding.Declined && all.has(func(z *Fact) bool { return z.Server != y.Server && z.HasLease() && z.IsOfClient(y) })
-}
-
 // shareDatabase reports whether two agents have read y and x in one database.
 func shareDatabase(y, x *Fact) bool {
 	return y.Server != x.Server && y.Server.Database != 0 && y.Server.Database == x.Server.Database && y.Memory == x.Memory
 }
 
-// outdates reports whether the end y comes from another server, and that of x cannot confirm its copy. It is in maintenance, or lacks the copy,
-// or is of another source that no agent watches.
+// outdates reports whether the end y comes from another server, and that of x cannot confirm its copy. It is in maintenance, or no agent
+// watches it, or it lacks the copy.
 func outdates(y, x *Fact) bool {
 	switch {
 	case y.Server == x.Server:
 		return false
 	case x.Server.Maintenance != 0:
 		return y.Seen >= x.Server.Maintenance
-	case x.Server.Source != y.Server.Source && !x.Server.Runs: // as after a migration
-		return y.End >= Deleted && y.Server.Runs && !y.isInferred()
+	case !x.Server.Runs: // as after a migration
+		isReported := y.End >= Deleted && y.Server.Runs && !y.isInferred()
+		return isReported || !x.Held
 	}
-	return !x.Held && (x.Unseen || !x.Server.Runs)
+	return !x.Held && x.Unseen
 }
 
 // hasOvertaken reports whether a working pair has given the address to the client of y, and the agent of the copy x has not looked since.

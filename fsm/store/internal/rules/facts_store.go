@@ -2,6 +2,7 @@ package rules
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store/internal/copies"
@@ -197,6 +198,10 @@ func isVersionOf(x *copies.Fact, e *record.Entry) bool {
 
 // isPlain reports whether the lease e and its claims stand for all facts that are not history: see expandLease.
 func (r *Derived) isPlain(a *copies.Answer, e *record.Entry) bool {
+	isOwnersPort := func(x copies.Fact) bool { return x.Server == a.Owner.Server && bytes.Equal(x.Port, a.Port.Port) }
+	if e.IPv4() && a.Port != nil && !slices.ContainsFunc(r.at.facts, isOwnersPort) { // the lease cannot say that a partner has reported it
+		return false
+	}
 	for i := range r.at.facts {
 		x := &r.at.facts[i]
 		if x.IsHistory() {
