@@ -181,7 +181,7 @@ func (m *Memfile) read(ctx context.Context, sink feed.Sink) (*memfileRun, error)
 	if err := p.buildIndex(); err != nil {
 		return p, err
 	}
-	sink.Expect(int64(len(p.Last)))
+	sink.Expect(int64(p.Len()))
 	return p, nil
 }
 

@@ -12,21 +12,19 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
-const (
-	heapHeadroom       = 32 << 20 // how many octets the heap may grow between two garbage collections
-	minHeadroomPercent = 7        // a large heap may grow by at least this percentage. Its size includes returned parts of the store's slabs
-)
+// minHeadroomPercent is by how much a large heap may grow in any case. Its size includes returned parts of the store's slabs.
+const minHeadroomPercent = 7
 
 // SaveMemory keeps the garbage of the process small, and within the memory limit of its container or unit, until stop is called.
-// GOGC and GOMEMLIMIT take precedence.
-func SaveMemory(log *slog.Logger) (stop func()) {
+// The heap may grow by headroom octets between two garbage collections. GOGC and GOMEMLIMIT take precedence.
+func SaveMemory(log *slog.Logger, headroom uint64) (stop func()) {
 	if _, err := memlimit.Set(); err != nil {
 		log.Debug("cannot read the memory limit of the process", "error", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var tuning sync.WaitGroup
 	if os.Getenv("GOGC") == "" {
-		tuning.Go(func() { tuneGC(ctx) })
+		tuning.Go(func() { tuneGC(ctx, headroom) })
 	}
 	return func() {
 		cancel()
@@ -36,10 +34,10 @@ func SaveMemory(log *slog.Logger) (stop func()) {
 
 // tuneGC adjusts the GC percentage after each collection, until ctx ends. Go's default lets the heap double. Frequent collections cost little,
 // because the store's pages and the agents' maps hold hardly any pointers.
-func tuneGC(ctx context.Context) {
+func tuneGC(ctx context.Context, headroom uint64) {
 	collected := make(chan struct{}, 1)
 	for last := 0; ; {
-		if percent := headroomPercent(liveHeap()); percent != last {
+		if percent := headroomPercent(liveHeap(), headroom); percent != last {
 			debug.SetGCPercent(percent)
 			last = percent
 		}
@@ -53,8 +51,8 @@ func tuneGC(ctx context.Context) {
 }
 
 // headroomPercent returns by how many percent a heap of live octets may grow before the next garbage collection.
-func headroomPercent(live uint64) int {
-	return int(max(minHeadroomPercent, min(100, heapHeadroom*100/max(live, 1))))
+func headroomPercent(live, headroom uint64) int {
+	return int(max(minHeadroomPercent, min(100, headroom*100/max(live, 1))))
 }
 
 // liveHeap returns the size of the heap after the last garbage collection, in octets.

@@ -75,7 +75,7 @@ func runServer(ctx context.Context, cfg config.Config, from *configOrigin, versi
 	n.origin = from
 	log.Info("node is starting", "name", cfg.Name, "id", n.node.ID(), "version", version, "leasequery", n.listeners.Leasequery.Addr().String(),
 		"grpc", n.listeners.GRPC.Addr().String(), "http", n.listeners.HTTP.Addr().String())
-	defer daemon.SaveMemory(log)()
+	defer daemon.SaveMemory(log, 32<<20)()
 	stopSignals := make(chan os.Signal, 2)
 	defer signal.Stop(stopSignals)
 	return n.Run(ctx, hangup, func() <-chan os.Signal {

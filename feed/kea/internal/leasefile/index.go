@@ -3,6 +3,7 @@ package leasefile
 import (
 	"errors"
 	"hash/crc32"
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/feed/internal/shared"
@@ -27,31 +28,35 @@ func placeOf(file int, offset int64) place { return place(uint64(file)<<offsetBi
 // it reads only these lines. So it needs memory for each address, but not for each line. Both times it reads the same files, up to the same
 // length, even if Kea renames them meanwhile.
 type FileIndex struct {
-	Lines    *scan.Lines
-	Parser   record.Parser
-	Files    []*FileCursor
-	Last     map[[16]byte]place // by address alone, as in Kea: an address is never leased and a delegated prefix at once
-	Ends     bool               // whether Last also has lines that say that an address is not leased: true for a Follower
-	shared   shared.Leases[struct{}]
-	ranOut   map[[16]byte]int64        // the expiry time of each address whose last line has a lease that expired between since and now
-	released map[[16]byte]bool         // IPv4 addresses whose line in Last is a release
-	leased   map[[16]byte]runningLease // the newest running lease of each address; nil turns noteOrder off
-	left     map[[16]byte]departure    // the newest end of each address, unless its client has come back; empty without Ends
-	since    int64                     // the start of the period that ranOut covers, in seconds since 1970; if it is 0, ranOut stays empty
-	now      int64
-	Totals   Totals
-	oldest   int64           // the oldest transaction of all lines, in seconds since 1970; 0 if there is none
-	expired  int64           // the latest record.Row.ExpiredAt of all lines
-	First    *scan.LineError // the first line that is left out, also of those that were reported already
-	Unread   record.Unread   // the leases of the lines that are left out, unless a later line has the same address
-	report   func(*scan.LineError)
+	Lines      *scan.Lines
+	Parser     record.Parser
+	Files      []*FileCursor
+	Ends       bool // whether last also has lines that say that an address is not leased: true for a Follower
+	last       lastLines
+	leased     blocks[runningLease] // the newest running lease of each address, by its number in last; nil turns noteOrder off
+	superseded map[[16]byte]bool    // the addresses that have got a later line since the files were read
+	shared     shared.Leases[struct{}]
+	ranOut     map[[16]byte]int64     // the expiry time of each address whose last line has a lease that expired between since and now
+	released   map[[16]byte]bool      // IPv4 addresses whose last line is a release
+	left       map[[16]byte]departure // the newest end of each address, unless its client has come back; empty without Ends
+	since      int64                  // the start of the period that ranOut covers, in seconds since 1970; if it is 0, ranOut stays empty
+	now        int64
+	Totals     Totals
+	oldest     int64           // the oldest transaction of all lines, in seconds since 1970; 0 if there is none
+	expired    int64           // the latest record.Row.ExpiredAt of all lines
+	First      *scan.LineError // the first line that is left out, also of those that were reported already
+	Unread     record.Unread   // the leases of the lines that are left out, unless a later line has the same address
+	report     func(*scan.LineError)
 }
 
 // NewFileIndex returns an empty index. report is called for each bad line.
 func NewFileIndex(report func(*scan.LineError)) *FileIndex {
-	return &FileIndex{Lines: scan.NewLines(), Last: map[[16]byte]place{}, ranOut: map[[16]byte]int64{}, released: map[[16]byte]bool{},
-		left: map[[16]byte]departure{}, report: report}
+	return &FileIndex{Lines: scan.NewLines(), superseded: map[[16]byte]bool{},
+		ranOut: map[[16]byte]int64{}, released: map[[16]byte]bool{}, left: map[[16]byte]departure{}, report: report}
 }
+
+// Len returns how many addresses have a last line. Call it before EachLastLine.
+func (s *FileIndex) Len() int { return len(s.last.appendPlaces(nil)) }
 
 // SetNow sets the time for CountDoubtful, in seconds since 1970. Call it before Read.
 func (s *FileIndex) SetNow(now int64) { s.since, s.now = 1, now }
@@ -120,7 +125,9 @@ func (s *FileIndex) indexLine(i int, line []byte, err error) {
 		s.oldest = at
 	}
 	key := r.Prefix.Addr().As16()
-	if _, known := s.Last[key]; known {
+	number := s.last.numberOf(key)
+	last := s.last.at(number)
+	if last.place != 0 {
 		s.Totals.Superseded++
 	}
 	if at, ends := r.RunsOut(); s.since > 0 && r.Leased() && ends && at > s.since && at <= s.now {
@@ -129,7 +136,7 @@ func (s *FileIndex) indexLine(i int, line []byte, err error) {
 		delete(s.ranOut, key)
 	}
 	s.noteNetwork(r)
-	s.noteOrder(r)
+	s.noteOrder(number, r)
 	if s.Ends && r.IPv4() && s.reclaimsReleased(key, r) {
 		s.Totals.Ended++
 		return
@@ -141,9 +148,9 @@ func (s *FileIndex) indexLine(i int, line []byte, err error) {
 		s.noteDeparture(r, placeOf(i, s.Lines.Start))
 	}
 	if r.Leased() || s.Ends {
-		s.Last[key] = placeOf(i, s.Lines.Start)
+		last.place = placeOf(i, s.Lines.Start)
 	} else {
-		delete(s.Last, key)
+		last.place = 0
 	}
 }
 
@@ -171,31 +178,28 @@ const maxPartnerSkew = 60
 //
 // A renewal after Kea's clock was set back looks the same. So an older lease of the same client does not count if the newer one is dated in the
 // future, or if the older one still runs, and lasts until the client must have asked again.
-func (s *FileIndex) noteOrder(r *record.Row) {
+func (s *FileIndex) noteOrder(number int, r *record.Row) {
 	if s.leased == nil {
 		return
 	}
-	key := r.Prefix.Addr().As16()
-	newest, client := s.leased[key], clientOf(r)
+	newest, client := s.leased.at(number), clientOf(r)
 	sameClient := r.Leased() && client == newest.client
 	clockWasAhead := sameClient && int64(newest.transaction) > s.now+maxPartnerSkew
 	switch {
 	case r.Transaction()+1 < int64(newest.transaction) && (r.Leased() || newest.overwritten) && !clockWasAhead:
 		newest.overwritten = !sameClient || r.Until() <= max(s.now, newest.rebindsAt())
-		s.leased[key] = newest
 	case r.Leased() && r.Until() > s.now:
-		s.leased[key] = runningLease{transaction: uint32(r.Transaction()), valid: r.Valid, client: client}
+		*newest = runningLease{transaction: uint32(r.Transaction()), valid: r.Valid, client: client}
 	default:
-		delete(s.leased, key)
+		*newest = runningLease{}
 	}
 }
 
-// takeOverwritten returns the running leases that an older lease has replaced in the file, as recorded by noteOrder. It drops that record,
-// which is as large as the index, before the leases are sent.
+// takeOverwritten returns the running leases that an older lease has replaced in the file, as recorded by noteOrder. It drops that record.
 func (s *FileIndex) takeOverwritten() (found []input.LeaseID) {
-	for address, l := range s.leased {
-		if l.overwritten {
-			found = append(found, input.LeaseID{Address: address, Transaction: l.transaction})
+	for number := range len(s.leased) * blockLen {
+		if l := s.leased.at(number); l.overwritten {
+			found = append(found, input.LeaseID{Address: s.last.at(number).address, Transaction: l.transaction})
 		}
 	}
 	s.leased = nil
@@ -248,9 +252,9 @@ func (s *FileIndex) noteNetwork(r *record.Row) {
 	}
 }
 
-// Supersede removes the address of a line that was appended after the files were indexed.
+// Supersede makes EachLastLine leave out the address of a line that was appended after the files were indexed.
 func (s *FileIndex) Supersede(r *record.Row) {
-	delete(s.Last, r.Prefix.Addr().As16())
+	s.superseded[r.Prefix.Addr().As16()] = true
 	s.Unread.Remove(r)
 	s.noteNetwork(r)
 }
@@ -265,18 +269,34 @@ func (s *FileIndex) noteLeftOut(i int, err error) {
 	}
 }
 
+// takeLines returns the sorted places of the last lines and of the departures. It drops the addresses, which take most of the memory: the
+// agent needs that to send the leases.
+func (s *FileIndex) takeLines() []place {
+	var lines []place
+	for _, end := range s.left {
+		lines = append(lines, end.line)
+	}
+	lines = s.last.appendPlaces(lines)
+	s.last, s.left = lastLines{}, nil
+	slices.Sort(lines)
+	return lines
+}
+
 // EachLastLine reads the last line of each address again, in the order of Kea's lease files, and calls f for each. The row is valid until the
-// next call. Before the last line it passes the end of an earlier client, if noteDeparture has kept one.
+// next call. Before the last line it passes the end of an earlier client, if noteDeparture has kept one. Read must not be called afterwards.
 func (s *FileIndex) EachLastLine(beat func() error, f func(r *record.Row, of *FileCursor) error) error {
+	lines := s.takeLines()
 	for i, of := range s.Files {
 		again := &FileCursor{File: of.File}
 		err := again.Each(s.Lines, &s.Parser, of.Next.Offset, beat, func(line []byte, err error) error {
 			if err != nil && !errors.Is(err, scan.ErrTorn) {
 				return nil // reported the first time
 			}
-			a, ok := s.Parser.Address(line)
 			here := placeOf(i, s.Lines.Start)
-			if last, known := s.Last[a.As16()]; !ok || !known || (last != here && s.left[a.As16()].line != here) {
+			for len(lines) > 0 && lines[0] < here {
+				lines = lines[1:]
+			}
+			if len(lines) == 0 || lines[0] != here {
 				return nil
 			}
 			if err := s.Parser.Parse(line); err != nil {
@@ -287,6 +307,9 @@ func (s *FileIndex) EachLastLine(beat func() error, f func(r *record.Row, of *Fi
 				return nil
 			}
 			r := &s.Parser.Row
+			if s.superseded[r.Prefix.Addr().As16()] {
+				return nil
+			}
 			if now := time.Now().Unix(); r.Leased() && r.Kind == binding.PD && r.Until() > now {
 				r.Older = !s.shared.Meet(shared.Lease[struct{}]{Prefix: r.Prefix, Renewed: r.Transaction(), Until: r.Until()}, now)
 				other, first := s.shared.Other(r.Prefix)

@@ -39,9 +39,9 @@ func TestLateUpdateOverwritesARunningLease(t *testing.T) {
 		"of a lease that has run out":  {[]record.Row{lease(890), lease(850)}, false},
 	} {
 		s := NewFileIndex(nil)
-		s.now, s.leased = now, map[[16]byte]runningLease{}
+		s.now, s.leased = now, blocks[runningLease]{}
 		for _, r := range c.rows {
-			s.noteOrder(&r)
+			s.noteOrder(s.last.numberOf(r.Prefix.Addr().As16()), &r)
 		}
 		if got := len(s.takeOverwritten()) > 0; got != c.want {
 			t.Errorf("%s: overwritten = %v", name, got)

@@ -55,7 +55,7 @@ func (s *FollowRun) openResync() (*resync, error) {
 	t.index.Parser.Family = s.Config.Family
 	t.index.Ends, t.index.since, t.index.now = true, t.lastResync, s.Clock().Add(s.Config.Host.Offset()).Unix()
 	if !s.hasBegun { // later, the agent has sent each line when Kea wrote it
-		t.index.leased = map[[16]byte]runningLease{}
+		t.index.leased = blocks[runningLease]{}
 	}
 	for _, f := range files {
 		r, err := NewFileCursor(f)

@@ -130,10 +130,6 @@ func FuzzLine(f *testing.F) {
 			}
 			return
 		}
-		a, ok := p.Address([]byte(line))
-		if !ok || a != p.Row.Prefix.Addr() {
-			t.Fatalf("line %q: address %v when read alone, %v when parsed", line, a, p.Row.Prefix)
-		}
 		if p.Row.Leased() {
 			keatest.MustBeStorable(t, &p.Row)
 		}

@@ -255,21 +255,6 @@ func isNoDUID(duid []byte) bool {
 	return len(duid) == 0 || (len(duid) == 1 && duid[0] == 0) || (len(duid) == 3 && duid[0]|duid[1]|duid[2] == 0)
 }
 
-// Address parses only the address of a line.
-func (p *Parser) Address(line []byte) (netip.Addr, bool) {
-	if p.Columns.other {
-		err := p.splitOther(line)
-		a, ok := p.Columns.Family.ParseAddr(p.field(ColAddress))
-		return a, ok && err == nil
-	}
-	rest := line
-	for range p.Columns.At[ColAddress] {
-		_, rest, _ = bytes.Cut(rest, []byte{','})
-	}
-	field, _, _ := bytes.Cut(rest, []byte{','})
-	return p.Columns.Family.ParseAddr(field)
-}
-
 // parseNegative parses a negative IAID. PostgreSQL stores IAIDs of 1<<31 and above as negative numbers, and kea-admin lease-dump writes them that way.
 func parseNegative(text []byte) (v uint64, ok bool) {
 	digits, negative := bytes.CutPrefix(text, []byte{'-'})
