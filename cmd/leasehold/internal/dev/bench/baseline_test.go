@@ -2,6 +2,7 @@ package bench
 
 import (
 	"bytes"
+	"flag"
 	"os"
 	"path/filepath"
 	"slices"
@@ -76,7 +77,9 @@ func TestBothRuns(t *testing.T) {
 	}
 }
 
-// TestPageHasItsFigures: docs/performance.md shows the figures that are committed beside it, and the drawings that it names are there.
+var updatePages = flag.Bool("update-pages", false, "write docs/performance/figures.json into the pages and the drawings")
+
+// TestPageHasItsFigures: docs/performance.md and the README here show the figures that are committed, and the drawings are there.
 func TestPageHasItsFigures(t *testing.T) {
 	const docs = "../../../../../docs"
 	rows, err := Read(filepath.Join(docs, "performance", "figures.json"))
@@ -86,14 +89,25 @@ func TestPageHasItsFigures(t *testing.T) {
 		err = Comparable(int(findRow(rows, "bindings").Value), baseline)
 	}
 	errtest.Must(t, err)
-	page, err := os.ReadFile(filepath.Join(docs, "performance.md"))
-	errtest.Must(t, err)
-	want, err := fillTables(page, rows)
-	errtest.Must(t, err)
-	if !bytes.Equal(page, want) {
-		t.Error("docs/performance.md has other tables than figures.json: write both with leasehold bench --growth --windows 10 --out … --page … --plot …")
+	manual, requirements := filepath.Join(docs, "performance.md"), filepath.Join(docs, "requirements.md")
+	if *updatePages {
+		errtest.Must(t, Plot(filepath.Join(docs, "performance"), rows))
+		for _, file := range []string{manual, requirements, "README.md"} {
+			errtest.Must(t, FillPage(file, rows))
+		}
 	}
-	sizes, err := os.ReadFile(filepath.Join(docs, "requirements.md"))
+	for _, file := range []string{manual, "README.md"} {
+		page, err := os.ReadFile(file)
+		errtest.Must(t, err)
+		want, err := fillTables(page, rows)
+		errtest.Must(t, err)
+		if !bytes.Equal(page, want) {
+			t.Errorf("%s has other tables than figures.json: run this test with -args -update-pages", file)
+		}
+	}
+	page, err := os.ReadFile(manual)
+	errtest.Must(t, err)
+	sizes, err := os.ReadFile(requirements)
 	errtest.Must(t, err)
 	if table := sizingTable(rows); !strings.Contains(string(sizes), table) {
 		t.Errorf("docs/requirements.md lacks the sizes that follow from figures.json:\n%s", table)
