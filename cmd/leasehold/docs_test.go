@@ -30,7 +30,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/udp"
 )
 
-// TestPolicyPage: what docs/policy.md shows can be used, and no field of a stanza is left out of its details.
+// TestPolicyPage: what docs/policy.md shows can be used, and no field of a stanza is left out.
 func TestPolicyPage(t *testing.T) {
 	blocks := clitest.CodeBlocks(t, "policy.md", "yaml")
 	if len(blocks) != 1 {
@@ -41,21 +41,21 @@ func TestPolicyPage(t *testing.T) {
 	if p, err := config.LoadPolicy(file); err != nil || len(p.Requestors) < 3 {
 		t.Errorf("%d stanzas, %v", len(p.Requestors), err)
 	}
-	text, err := os.ReadFile("../../docs/details/policy.md")
+	text, err := os.ReadFile("../../docs/policy.md")
 	errtest.Must(t, err)
 	typ := reflect.TypeFor[config.Requestor]()
 	for field := range typ.Fields() {
 		if key := field.Tag.Get("yaml"); !strings.Contains(string(text), "`"+key+"`") {
-			t.Errorf("docs/details/policy.md says nothing of %s", key)
+			t.Errorf("docs/policy.md says nothing of %s", key)
 		}
 	}
 }
 
-// TestConfigurationByHand: the node that docs/details/install.md writes by hand has nothing wrong with it.
+// TestConfigurationByHand: the node that docs/automation.md writes by hand has nothing wrong with it.
 func TestConfigurationByHand(t *testing.T) {
-	blocks := clitest.CodeBlocks(t, "details/install.md", "yaml")
+	blocks := clitest.CodeBlocks(t, "automation.md", "yaml")
 	if len(blocks) != 1 {
-		t.Fatalf("docs/details/install.md has %d pieces of configuration, want 1", len(blocks))
+		t.Fatalf("docs/automation.md has %d pieces of configuration, want 1", len(blocks))
 	}
 	if _, warnings, err := config.Parse("node1.yaml", []byte(blocks[0]), nil); err != nil || len(warnings) > 0 {
 		t.Errorf("%v, warnings %v", err, warnings)
@@ -134,13 +134,8 @@ func TestPagesNameRealMetrics(t *testing.T) {
 	if err != nil || len(pages) < 4 {
 		t.Fatalf("%d pages, %v", len(pages), err)
 	}
-	for _, folder := range []string{"details", "internals"} { // not the reference, which names every metric
-		more, err := filepath.Glob("../../docs/" + folder + "/*.md")
-		errtest.Must(t, err)
-		pages = append(pages, more...)
-	}
 	named := map[string]int{}
-	for _, page := range append(pages, "../../README.md", "../../CHANGELOG.md") {
+	for _, page := range append(pages, "../../README.md", "../../CHANGELOG.md", "../../deploy/examples/prometheus/agent-alerts.yml") {
 		text, err := os.ReadFile(page)
 		errtest.Must(t, err)
 		for _, name := range regexp.MustCompile(`leasehold_[a-z0-9_]+[a-z]`).FindAllString(string(text), -1) {
@@ -154,10 +149,5 @@ func TestPagesNameRealMetrics(t *testing.T) {
 	}
 	if len(named) < 10 {
 		t.Errorf("only %d metrics are named: is the pattern right?", len(named))
-	}
-	for name := range agents.names {
-		if named[name] == 0 {
-			t.Errorf("no page tells of an agent's %s", name)
-		}
 	}
 }

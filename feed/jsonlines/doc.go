@@ -12,7 +12,7 @@
 //
 // One input is either IPv6 or IPv4: the first lease or link sets the family, and a line of the other family is refused.
 //
-// docs/details/ingest-api.md has every JSON field. A line that cannot be used is counted, and reported with its line number and the name of the
+// docs/ingest.md has every JSON field. A line that cannot be used is counted, and reported with its line number and the name of the
 // invalid field; the other lines are still used. But if a line between "begin" and "complete" was refused, the resync is not completed.
 // Otherwise the cluster would remove the lease that the refused line describes.
 package jsonlines

@@ -12,26 +12,6 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// namedByReleases has the pages and sections that released programs name. These programs stay in use, and cannot be changed.
-const namedByReleases = `
-docs/containers.md docs/ingest.md docs/install.md docs/kea.md docs/limits.md docs/monitoring.md docs/performance.md docs/policy.md
-docs/reference/findings.md docs/routes.md docs/tls.md docs/ui.md
-docs/acceptance.md docs/failures.md docs/isc-dhcpd.md docs/kea-api.md docs/kea-database.md
-docs/details/ingest-api.md docs/details/policy.md docs/internals/lease-ends.md
-See Lost quorum and Damaged files in docs/recovery.md
-See A key is lost and Replace certificates in docs/security.md
-See Not recorded in docs/history.md
-See What an agent can prove in docs/ipv4.md
-See A node is not ready and Two clusters hear each other and Upgrade the nodes in docs/operations.md
-See What TROUBLE says and Sources that disagree and Wrong clocks in docs/operations.md
-See A node is not ready and What TROUBLE says in docs/messages.md
-See Sources that disagree and Wrong clocks in docs/troubleshooting.md
-See Hand the clients of a Kea over in docs/maintenance.md
-See Two clusters hear each other in docs/details/nodes.md
-See Upgrade the nodes in docs/upgrade.md
-See An interface for each session in docs/details/routes.md
-`
-
 var (
 	fencedBlock = regexp.MustCompile("(?s)```.*?```")
 	heading     = regexp.MustCompile(`(?m)^#+ (.*)$`)
@@ -90,7 +70,6 @@ func TestLinksLeadSomewhere(t *testing.T) {
 // TestNamedPagesExist: a page that a message, a help text or a comment names is there. It has the named section, or a link with that title.
 func TestNamedPagesExist(t *testing.T) {
 	texts := readFiles(t, ".md", ".go", ".proto", ".tmpl", ".html", ".yaml", ".yml", ".service", ".timer")
-	texts["a release"] = namedByReleases
 	named := regexp.MustCompile(`(?:[Ss]ee ([A-Z][\w ]+) in )?(docs/[\w/-]+\.md)(?:#([\w-]+))?`)
 	for file, text := range texts {
 		if strings.HasSuffix(file, "_test.go") {

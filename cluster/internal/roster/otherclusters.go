@@ -63,7 +63,7 @@ func (f otherClustersLog) look(ro *Roster) {
 		nodes := whereabouts(c.Nodes)
 		if !seen.logged && slices.Equal(seen.nodes, nodes) {
 			seen.logged = true
-			ro.log.Warn("nodes of another cluster are in this cluster's gossip; correct cluster.join on the nodes of one of the two (docs/details/nodes.md)",
+			ro.log.Warn("nodes of another cluster are in this cluster's gossip; correct cluster.join on the nodes of one of the two (docs/troubleshooting.md)",
 				"cluster", ro.replica.ClusterID(), "other", c.ID, "nodes", nodes)
 		}
 		seen.nodes = nodes

@@ -85,7 +85,7 @@ func TestTableOfFailures(t *testing.T) {
 		"a node's disk is full": {unaffected,
 			{"stopped", []change{stops, func(f *Facts, _ *Limits) { f.RaftEnded = true }}, outcome{answer: Complete, reasons: "draining, stopping"}}},
 		"two nodes of three, or all, as in a power cut": minority,
-		"the network between nodes, or a [site](sites.md)": append(minority, unaffected,
+		"the network between nodes, or a [site](requirements.md#two-or-three-sites)": append(minority, unaffected,
 			testCase{"a line that loses packets", []change{lastConfirmed(time.Minute)}, outcome{answer: Partial, reasons: "partial, stale"}}),
 		"the leader's line loses large packets": {unaffected,
 			{"the former leader", []change{lastConfirmed(time.Minute)}, outcome{answer: Partial, reasons: "partial, stale"}}},

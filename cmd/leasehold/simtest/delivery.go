@@ -52,11 +52,11 @@ func (p *pair) noteDeliveries() {
 }
 
 // noteGaps notes what an agent could not read between its last delivery and due. It cannot tell a lease whose end it has not read from a lost one
-// (docs/internals/proofs.md, A source in doubt).
+// (docs/ipv4.md, A source in doubt).
 func (s *server) noteGaps(due time.Time) {
 	p := s.pair
 	began := p.world.agents[s.index].since
-	mayHaveMetUnseen := !p.ipv4 && due.Sub(s.delivered) > askPause && p.met.Before(began.Add(askPause)) // docs/internals/lease-ends.md
+	mayHaveMetUnseen := !p.ipv4 && due.Sub(s.delivered) > askPause && p.met.Before(began.Add(askPause)) // docs/lease-ends.md
 	for _, l := range p.leases {
 		l.unseenLoss = l.unseenLoss || mayHaveMetUnseen
 		at := l.removed[s]

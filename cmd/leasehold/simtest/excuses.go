@@ -16,12 +16,12 @@ const (
 	isolated    excuse = "the node has not been up to date within read.max_isolation" // docs/failures.md, Partial answers
 	noMajority  excuse = "the node may not reach a working majority and its leader"   // the same
 	slowDisk    excuse = "a slow disk makes looks and answers late"                   // docs/failures.md, disks are slow
-	noLook      excuse = "an agent whose word is needed cannot look at its server"    // docs/internals/proofs.md; docs/failures.md, Overdue leases
+	noLook      excuse = "an agent whose word is needed cannot look at its server"    // docs/ipv4.md; docs/failures.md, Overdue leases
 	dataInDoubt excuse = "a server may have lost data that no agent has read"         // the same
-	disputed    excuse = "the servers may disagree about who has the address"         // docs/internals/proofs.md, A source in doubt
+	disputed    excuse = "the servers may disagree about who has the address"         // docs/ipv4.md, A source in doubt
 )
 
-// A lease that was delivered stays until it runs out, or until its end or its successor is delivered (docs/internals/lease-ends.md).
+// A lease that was delivered stays until it runs out, or until its end or its successor is delivered (docs/lease-ends.md).
 const (
 	ranOut      excuse = "what was delivered of the lease has run out" // docs/ipv4.md, The promise
 	deleted     excuse = "an operator has ended every copy of the lease that the cluster can know of"
@@ -39,7 +39,7 @@ const (
 	timeWasLost  excuse = "all nodes were down, and have taken cluster time from wrong clocks"
 )
 
-// docs/details/routes.md, Routes that no lease confirms.
+// docs/lease-ends.md, Routes that no lease confirms.
 const forgottenEnd excuse = "the cluster has forgotten the end of the lease, so its route stays until it would have run out"
 
 // excuseRefusal returns why a node may give routers nothing.

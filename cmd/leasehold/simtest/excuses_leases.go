@@ -2,7 +2,7 @@ package simtest
 
 import "time"
 
-// This file says what the agents could have told the cluster of one lease (docs/internals/lease-ends.md).
+// This file says what the agents could have told the cluster of one lease (docs/lease-ends.md).
 
 // noteGivenUp marks the leases whose newest renewal no server has that still counts.
 func (p *pair) noteGivenUp(leases ...*lease) {
@@ -87,7 +87,7 @@ func (l *lease) isRemovedEverywhere() bool {
 }
 
 // longestTransit returns for how long the report of a transaction at t may have been on its way. Its lease may last that much longer
-// (docs/internals/agents.md).
+// (docs/lease-ends.md).
 func (p *pair) longestTransit(t time.Time) time.Duration {
 	arrived := t.Add(failover)
 	for _, s := range p.servers {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// This file says when the cluster cannot prove that an answer is complete (docs/internals/proofs.md, A source in doubt).
+// This file says when the cluster cannot prove that an answer is complete (docs/ipv4.md, A source in doubt).
 
 // proves reports whether the agent of a server has been able to look at it, and to tell the cluster, during a whole query.
 func (s *server) proves() bool {
@@ -42,7 +42,7 @@ func (p *pair) mayHaveLostData() bool {
 
 func (s *server) hasUndeliveredLoss() bool { return s.lost.After(s.delivered) }
 
-// longestLease returns how long a doubt may last (docs/internals/proofs.md, A source in doubt). A lease in dhcpd's file can have its start by
+// longestLease returns how long a doubt may last (docs/ipv4.md, A source in doubt). A lease in dhcpd's file can have its start by
 // one server's clock, and its end by the other's. Or a restored partner has overwritten its start with an earlier one.
 func (p *pair) longestLease() time.Duration { return p.world.settings.lifetime + p.overhang }
 

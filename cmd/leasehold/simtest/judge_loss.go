@@ -6,7 +6,7 @@ import (
 )
 
 // The servers may lose a DHCPv4 lease that no agent has read. Nobody can answer for it, but the cluster must not call its address free if the
-// agents can see that data is missing (docs/internals/proofs.md, A source in doubt). This file decides that from what they could read.
+// agents can see that data is missing (docs/ipv4.md, A source in doubt). This file decides that from what they could read.
 
 // noteVisibleLosses marks the leases that were lost together with a lease which the cluster has, and which the servers still lack when all
 // agents have listed them again.

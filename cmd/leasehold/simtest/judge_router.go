@@ -28,7 +28,7 @@ func (w *world) judgeFollower(f *follower) {
 			continue
 		}
 		isLostInRecovery := !w.recovered.IsZero() && l.known[f.witness[l].port].IsZero()
-		if w.settings.noState && isLostInRecovery && f.started.After(f.witness[l].first) { // it cannot see that an answer is old (docs/details/routes.md)
+		if w.settings.noState && isLostInRecovery && f.started.After(f.witness[l].first) { // it cannot see that an answer is old (docs/lease-ends.md)
 			delete(f.witness, l)
 		}
 		d := f.witness.demandOf(l, now)
@@ -37,7 +37,7 @@ func (w *world) judgeFollower(f *follower) {
 				d.raise(port, "it reaches a working majority that has the lease")
 			}
 		}
-		_, hasRoute := f.table[l.address] // a partial answer replaces no route of unknown age (docs/details/routes.md)
+		_, hasRoute := f.table[l.address] // a partial answer replaces no route of unknown age (docs/lease-ends.md)
 		hasAsked := f == w.router.routes && f.worksSince(now.Add(-halfLineFailover))
 		for i, n := range w.nodes {
 			if hasAsked && !hasRoute && w.router.answered[i].hasLasted(halfLineFailover) && n.witness.demandOf(l, f.started).why != "" {

@@ -34,9 +34,9 @@ const (
 	longestRefusal = 20 * time.Second
 	// slowestDisk is the longest time for a sync with which a node counts as well (docs/requirements.md).
 	slowestDisk = 500 * time.Millisecond
-	// lateExpiry is by how much a lease may end late (docs/internals/lease-ends.md, Overdue leases).
+	// lateExpiry is by how much a lease may end late (docs/lease-ends.md, Overdue leases).
 	lateExpiry = 20 * time.Second
-	// keptEnds is for how long nodes report ended leases: active.catch_up, less a keepalive (docs/internals/protocol.md, Subscriptions).
+	// keptEnds is for how long nodes report ended leases: active.catch_up, less a keepalive (docs/relays.md, Subscriptions).
 	keptEnds = 9 * time.Minute
 	// longestWatch is how long a source counts as watched after its last agent has gone: 5 s after the leader has missed it for 2 s
 	// (docs/failures.md, While no agent watches).

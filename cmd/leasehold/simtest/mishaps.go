@@ -110,7 +110,7 @@ func (s *server) goBackTo(old data) {
 }
 
 // writesFile is false from blockFile or editFile until the server stops. Its agent need not prove or deliver anything in that time
-// (docs/internals/proofs.md, A source in doubt).
+// (docs/ipv4.md, A source in doubt).
 func (s *server) writesFile() bool { return s.inFile == nil }
 
 // blockFile lets a running server serve without a file. Kea cannot open a new one for its cleanup, dhcpd cannot put its new one in place, and
@@ -160,7 +160,7 @@ func (s *server) wipe() {
 	s.pair.noteGivenUp(s.pair.leases...)
 }
 
-// noteAgentStart notes which releases a new agent cannot tell from a loss: those that the lease file no longer shows (docs/internals/lease-ends.md,
+// noteAgentStart notes which releases a new agent cannot tell from a loss: those that the lease file no longer shows (docs/lease-ends.md,
 // If a lease is missing in a resync).
 func (s *server) noteAgentStart() {
 	for _, l := range s.pair.leases {

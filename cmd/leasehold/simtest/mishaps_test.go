@@ -50,7 +50,7 @@ var circumstances = []struct{ name, before, between, after string }{
 	{name: "forgotten", before: "stop node3", after: "wait 2s; stop node1 node2; recover node3; start node1 node2 node3; wait 15s"},
 }
 
-// limits are the cells that cannot hold, by the ends of their names. Each has its words in docs/internals/proofs.md. The judges still watch them.
+// limits are the cells that cannot hold, by the ends of their names. Each has its words in docs/ipv4.md. The judges still watch them.
 var limits = map[string]string{
 	"-then-unread/away":          lostByAll,
 	"-then-unread/forgotten":     lostByAll,
@@ -100,7 +100,7 @@ func playCell(t *testing.T, harmless bool, parts ...string) {
 		if !strings.HasSuffix(t.Name(), cell) {
 			continue
 		}
-		if manual, err := os.ReadFile("../../../docs/internals/proofs.md"); !strings.Contains(string(manual), words) {
+		if manual, err := os.ReadFile("../../../docs/ipv4.md"); !strings.Contains(string(manual), words) {
 			t.Errorf("the manual does not say %q: %v", words, err)
 		}
 		return

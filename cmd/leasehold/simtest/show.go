@@ -145,7 +145,7 @@ func (w *world) showRouter() []string {
 }
 
 // calm waits until every node and the router have exactly the leases in use. All faults must have been mended before. A lease that a server
-// still has, or has lost, may stay until it runs out, and one lifetime longer (docs/internals/lease-ends.md).
+// still has, or has lost, may stay until it runs out, and one lifetime longer (docs/lease-ends.md).
 func (w *world) calm() {
 	var doubt time.Duration
 	w.with(func() { w.churn, w.unicast, doubt = false, false, w.pairs[1].longestLease() })

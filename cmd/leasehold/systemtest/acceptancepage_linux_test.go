@@ -76,7 +76,7 @@ func TestAcceptancePage(t *testing.T) {
 	shows("2 IPv6, 2 IPv4")
 	p.await(operator+report+"cat bng-9.json", device.v6)
 
-	p.put("/etc/leasehold/redirect.nft", clitest.CodeBlocks(t, "acceptance.md", "nft")[0])
+	p.put("/etc/leasehold/redirect.nft", clitest.ReadExample(t, "nftables/redirect.nft"))
 	p.run(operator + redirect + allowServer)
 	customers[2] = router.connect(server, 4)
 	shows(outputs[0])

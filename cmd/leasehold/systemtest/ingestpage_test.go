@@ -53,7 +53,7 @@ func TestIngestPageWorks(t *testing.T) {
 		t.Skip("grpcurl is not installed; make faults builds it")
 	}
 	c := startCluster(t, 3)
-	blocks := slices.Concat(clitest.CodeBlocks(t, "ingest.md", "sh"), clitest.CodeBlocks(t, "details/recipes.md", "sh"),
+	blocks := slices.Concat(clitest.CodeBlocks(t, "ingest.md", "sh"), clitest.CodeBlocks(t, recipesPage, "sh"),
 		clitest.CodeBlocks(t, "../proto/ingest/v1/README.md", "sh"))
 	if len(blocks) != 3 {
 		t.Fatalf("%d blocks of commands", len(blocks))
@@ -122,10 +122,10 @@ func TestRouterFindsPushedExamples(t *testing.T) {
 			t.Fatalf("%v\n%s\n%s", err, script, out)
 		}
 	}
-	ipv4, _, _ := strings.Cut(clitest.CodeBlocks(t, "details/ingest-api.md", "json")[0], `{"change":"end"`)
+	ipv4, _, _ := strings.Cut(clitest.CodeBlocks(t, "ingest.md", "json")[0], `{"change":"end"`)
 	run("echo '" + ipv4 + "' | leasehold feed push --source ipv4 --resync --cluster 192.0.2.1:5470")
 	printsInTime(t, 0, "198.51.100.10", "bindings", "--ipv4", "--relay-id", manualRelayID, "--cluster", first.GRPC)
-	for _, page := range []string{"isc-dhcpd.md", "ingest.md", "details/recipes.md"} {
+	for _, page := range []string{"isc-dhcpd.md", "ingest.md", recipesPage} {
 		run(clitest.CodeBlocks(t, page, "sh")[0])
 	}
 	for _, n := range []*localcluster.Node{first, second} {

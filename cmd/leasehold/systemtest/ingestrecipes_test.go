@@ -16,7 +16,10 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// windowsLeases is what the command of docs/details/recipes.md exports, by Microsoft's documentation of the classes DhcpServerv6Lease and
+// recipesPage has the commands of the recipes. Its path starts from docs.
+const recipesPage = "../deploy/examples/recipes/README.md"
+
+// windowsLeases is what deploy/examples/recipes/windows.ps1 exports, by Microsoft's documentation of the classes DhcpServerv6Lease and
 // DhcpServerv6Scope. Its lease ends in an hour, the second has ended, and the third is a reservation that nobody uses.
 const windowsLeases = `"IPAddress","ClientDuid","Iaid","AddressType","Valid","Preferred","Expires"` + "\r\n" +
 	`"2001:db8:1020::10","00-01-00-01-15-F9-7F-AB-F0-DE-F1-7A-00-5E","234890455","IANA","7200","3600","%d"` + "\r\n" +
@@ -41,15 +44,15 @@ const routerOSBindings = `Flags: X - disabled, D - dynamic
      server=local-dhcp life-time=3d status=waiting last-seen=1w
 `
 
-// TestIngestRecipes runs the recipes of docs/details/recipes.md for other servers as they stand there, behind the point where those servers are needed.
+// TestIngestRecipes runs the recipes of deploy/examples/recipes for other servers as they stand there, behind the point where those servers are needed.
 func TestIngestRecipes(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("needs python3")
 	}
-	scripts, commands := clitest.CodeBlocks(t, "details/recipes.md", "python"), clitest.CodeBlocks(t, "details/recipes.md", "bash")
-	if len(scripts) != 3 || len(commands) != 2 {
-		t.Fatalf("%d scripts, %d commands", len(scripts), len(commands))
+	commands := clitest.CodeBlocks(t, recipesPage, "bash")
+	if len(commands) != 2 {
+		t.Fatalf("%d commands", len(commands))
 	}
 	dir, c := t.TempDir(), startCluster(t, 1)
 	errtest.Must(t, os.Symlink(clitest.Binary(t), filepath.Join(dir, "leasehold")))
@@ -64,9 +67,9 @@ func TestIngestRecipes(t *testing.T) {
 		return string(out), err
 	}
 	expires := time.Now().Add(time.Hour).Unix()
-	write("routers.py", scripts[0])
-	write("windows.py", scripts[1])
-	write("routeros.py", scripts[2])
+	for _, script := range []string{"routers.py", "windows.py", "routeros.py"} {
+		write(script, clitest.ReadExample(t, "recipes/"+script))
+	}
 	write("leases.csv", "\ufeff"+fmt.Sprintf(windowsLeases, expires))
 	write("router", routerOSBindings)
 	write("ssh", "#!/bin/sh\ncat router\n") // in the place of the router

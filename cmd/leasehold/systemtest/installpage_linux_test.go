@@ -141,7 +141,7 @@ systemctl is-active leasehold; cp -r /root/files/* /etc/leasehold`)
 	p.await("all nodes are there, and the lease", func() (string, error) { return p.onDesk(blocks[4]) }, func(out string) bool {
 		return strings.Count(out, "required") == 3 && strings.Contains(out, before)
 	})
-	monitoring, err := os.ReadFile("../../../docs/details/metrics.md")
+	monitoring, err := os.ReadFile("../../../docs/monitoring.md")
 	errtest.Must(t, err)
 	p.run(p.nodes["node1"], "set -o pipefail; cd /.config/leasehold; "+regexp.MustCompile(`(?m)^curl .*/metrics$`).FindString(string(monitoring))+" | grep -c ^leasehold_")
 	live := client.lease(2)

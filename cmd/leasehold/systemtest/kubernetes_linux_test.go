@@ -154,7 +154,7 @@ func (k *kubernetes) checkOtherPods() {
 
 // checkMetrics runs Prometheus with the jobs of the page. The dashboard must count a pod that is Pending, which is no target.
 func (k *kubernetes) checkMetrics() {
-	jobs := strings.ReplaceAll(clitest.CodeBlocks(k.t, "containers.md", "yaml")[0], "role: pod", "role: pod, kubeconfig_file: "+k.dir+"/kubeconfig")
+	jobs := strings.ReplaceAll(clitest.ReadExample(k.t, "prometheus/kubernetes.yml"), "role: pod", "role: pod, kubeconfig_file: "+k.dir+"/kubeconfig")
 	k.run(`cd cluster-tls; echo "$1" >prometheus.yml
 		prometheus --config.file prometheus.yml --storage.tsdb.path data --web.listen-address 127.0.0.1:9090 &>prometheus.log &`, "global: {scrape_interval: 3s}\n"+jobs)
 	const gives = `promtool query instant http://127.0.0.1:9090 "$1" | grep "=> $2 "`

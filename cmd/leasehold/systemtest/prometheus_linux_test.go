@@ -58,7 +58,7 @@ func TestMonitoredMetricsExist(t *testing.T) {
 	t.Parallel()
 	root := clitest.Repository(t)
 	reference := textOf(t, root, "docs/reference/metrics.md")
-	for _, file := range []string{"deploy/grafana/leasehold.json", "deploy/prometheus/alerts.yml", "docs/monitoring.md", "docs/details/metrics.md"} {
+	for _, file := range []string{"deploy/grafana/leasehold.json", "deploy/prometheus/alerts.yml", "docs/monitoring.md", "deploy/examples/prometheus/agent-alerts.yml"} {
 		for _, name := range regexp.MustCompile(`\bleasehold_[a-z]\w+`).FindAllString(textOf(t, root, file), -1) {
 			row := "|`" + name + "`|"
 			if base, ok := strings.CutSuffix(name, "_bucket"); ok {

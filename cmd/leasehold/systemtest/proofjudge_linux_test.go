@@ -245,7 +245,7 @@ func (j *proofJudge) findWitnessLocked(r *addressRecord, fits func(*claim) bool)
 // judgeEnd judges that the cluster no longer has a prefix which it had from a client's transaction at a time. DHCPv6 has no silence, and news
 // may come late. So that is wrong if a server still has the lease, and nothing since that transaction was a true end: a release, another
 // client's lease, or an end of the lease before this server got it. A lease that has run out by that transaction is only a guess, which also
-// gives way to a newer prefix of its client (docs/internals/lease-ends.md).
+// gives way to a newer prefix of its client (docs/lease-ends.md).
 func (j *proofJudge) judgeEnd(what string, address netip.Addr, client uint32, transaction time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -318,12 +318,12 @@ func (p *routesPage) startUnit(name, flags string) {
 // block is the page's first block of a language that has a text in it.
 func (p *routesPage) block(language, text string) string {
 	p.t.Helper()
-	for _, b := range append(clitest.CodeBlocks(p.t, "routes.md", language), clitest.CodeBlocks(p.t, "details/routes.md", language)...) {
+	for _, b := range append(clitest.CodeBlocks(p.t, "routes.md", language), clitest.CodeBlocks(p.t, "ppp.md", language)...) {
 		if strings.Contains(b, text) {
 			return b
 		}
 	}
-	p.t.Fatalf("docs/routes.md has no block of %q with %q", language, text)
+	p.t.Fatalf("docs/routes.md and ppp.md have no block of %q with %q", language, text)
 	return ""
 }
 

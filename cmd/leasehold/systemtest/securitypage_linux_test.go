@@ -37,11 +37,11 @@ type securityPage struct {
 func TestSecurityPage(t *testing.T) {
 	t.Parallel()
 	p := newSecurityPage(t)
-	p.onDesk(p.block("A new cluster", "sh", 0) + "leasehold tls feeder handing --dir cluster-tls\n")
+	p.onDesk(p.block("A new cluster without init", "sh", 0) + "leasehold tls feeder handing --dir cluster-tls\n")
 	for _, m := range p.nodes {
 		p.copyFiles(m)
 		p.configure(m, "From clear text to TLS, while the cluster runs")
-		p.run(m, p.block("A new cluster", "sh", 1))
+		p.run(m, p.block("A new cluster without init", "sh", 1))
 		p.awaitReady(m)
 	}
 	p.step(0) // prefer
@@ -75,29 +75,29 @@ func TestSecurityPage(t *testing.T) {
 	p.finish()
 }
 
-// TestSecurityPageFromNothing: an operator makes a new cluster with TLS, by docs/details/certificates.md.
+// TestSecurityPageFromNothing: an operator makes a new cluster with TLS, by docs/automation.md.
 func TestSecurityPageFromNothing(t *testing.T) {
 	t.Parallel()
-	text := clitest.ReadPages(t, "security.md", "details/certificates.md")
+	text := clitest.ReadPages(t, "security.md", "automation.md")
 	files := t.TempDir()
 	errtest.Must(t, os.CopyFS(filepath.Join(files, "etc/systemd/system"), os.DirFS("../../../deploy/systemd")))
 	errtest.Must(t, os.MkdirAll(filepath.Join(files, "usr/bin"), 0o755))
 	copyProgram(t, clitest.Binary(t), filepath.Join(files, "usr/bin/leasehold-new"))
 	p := &securityPage{t: t, text: text, desk: t.TempDir(), nodes: netlab.New(t).Machines(files, "node1", "node2", "node3")}
-	p.onDesk(p.block("A new cluster", "sh", 0))
+	p.onDesk(p.block("A new cluster without init", "sh", 0))
 	yaml := strings.Replace(operationsPageYAML, "cluster: {", "cluster: { name: isp,", 1)
 	for _, m := range p.nodes {
 		p.run(m, "mkdir -p /etc/leasehold/cluster-tls; cat >/etc/leasehold/leasehold.yaml <<'END'\n"+fmt.Sprintf(yaml, m.Name, m.Addr4)+"END")
 		p.copyFiles(m)
-		p.configure(m, "A new cluster", "insecure=false")
-		p.run(m, p.block("A new cluster", "sh", 1))
+		p.configure(m, "A new cluster without init", "insecure=false")
+		p.run(m, p.block("A new cluster without init", "sh", 1))
 	}
 	p.awaitReady(p.nodes...)
 	p.requireRoles()
 }
 
 func newSecurityPage(t *testing.T) *securityPage {
-	text := clitest.ReadPages(t, "security.md", "details/certificates.md")
+	text := clitest.ReadPages(t, "security.md", "automation.md")
 	files := t.TempDir()
 	errtest.Must(t, os.CopyFS(filepath.Join(files, "etc/systemd/system"), os.DirFS("../../../deploy/systemd")))
 	errtest.Must(t, os.MkdirAll(filepath.Join(files, "usr/bin"), 0o755))
@@ -136,7 +136,7 @@ func (p *securityPage) block(title, language string, nth int) string {
 	section, _, _ = strings.Cut(section, "\n## ")
 	blocks := regexp.MustCompile("(?s)\n *```"+language+"\n(.*?)\n *```").FindAllStringSubmatch(section, -1)
 	if !found || nth >= len(blocks) {
-		p.t.Fatalf("docs/security.md and details/certificates.md have no block %d of %s in %q", nth, language, title)
+		p.t.Fatalf("docs/security.md and automation.md have no block %d of %s in %q", nth, language, title)
 	}
 	return blocks[nth][1] + "\n"
 }
@@ -255,7 +255,7 @@ func (p *securityPage) requireRoles() {
 		p.run(m, "cat >/root/.config/leasehold/"+name+" <<'END'\n"+p.read("cluster-tls/"+name)+"END")
 	}
 	yaml := strings.NewReplacer("node1.example.net", "192.0.2.1", "node2.example.net", "192.0.2.2", "node3.example.net", "192.0.2.3").
-		Replace(p.block("A new cluster", "yaml", 1))
+		Replace(p.block("A new cluster without init", "yaml", 1))
 	p.run(m, "cat >/root/.config/leasehold/client.yaml <<'END'\n"+yaml+"END")
 	out := p.run(m, "leasehold status")
 	if strings.Count(out, "required") != 3 || !strings.Contains(out, "expires first") {

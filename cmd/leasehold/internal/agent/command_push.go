@@ -40,7 +40,7 @@ func pushCommand() *cobra.Command {
 		Use:   "push --source NAME",
 		Short: "Feed leases read as JSON lines from standard input",
 		Long: "Read changes from standard input, one JSON object a line, and feed them as they come. A lease needs address or prefix,\n" +
-			"duid, iaid and valid; one of DHCPv4 needs address, mac and valid. A source is either IPv6 or IPv4. docs/details/ingest-api.md describes\n" +
+			"duid, iaid and valid; one of DHCPv4 needs address, mac and valid. A source is either IPv6 or IPv4. docs/ingest.md describes\n" +
 			"every member, and how to send ends and links. Empty lines and lines that begin with # are skipped.\n\n" +
 			"If a line cannot be used, standard error shows its number and the wrong field; the other lines are fed. With --resync the\n" +
 			"input is the complete list of the source's leases: others are removed at its end, unless it is empty or a line was refused.\n" +

@@ -63,7 +63,7 @@ func clusterRules() []Rule {
 		ID: "other-cluster", About: Cluster, Severity: Warning, Alert: 30 * time.Minute, Find: otherCluster,
 		Means:  "Nodes of another cluster are in this cluster's gossip.",
 		Effect: "A new node may not know which cluster to join.",
-		Cure:   "Correct cluster.join or cluster.name. See Two clusters hear each other in docs/details/nodes.md.",
+		Cure:   "Correct cluster.join or cluster.name. See Two clusters hear each other in docs/troubleshooting.md.",
 	}}
 }
 

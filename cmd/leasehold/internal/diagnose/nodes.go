@@ -16,7 +16,7 @@ import (
 
 const (
 	cureDiskStalled = "Look at the disk of the node's data directory, and for a backup that freezes it. The node goes on by itself when the disk does."
-	cureNodeDown    = "Look at the node's own machine, and whether its line loses large packets (MTU). See A node is not ready in docs/messages.md."
+	cureNodeDown    = "Look at the node's own machine, and whether its line loses large packets (MTU). See A node is not ready in docs/troubleshooting.md."
 	cureSlowDisk    = "Find what else keeps the storage busy, or move the data directory to a faster disk."
 )
 
@@ -61,7 +61,7 @@ func nodeRules() []Rule {
 		ID: "certificate", About: Node, Severity: Warning, Alert: 5 * time.Minute, Find: expiringCertificates,
 		Means:  "A certificate of a node or an agent, or their authority, ends within 30 days and in the last quarter of its lifetime. Critical within 7 days.",
 		Effect: "When it has ended, new connections with it are refused: leases stop coming, or relays get no answers.",
-		Cure:   "Renew it and copy it; no restart is needed. See Replace certificates in docs/details/certificates.md.",
+		Cure:   "Renew it and copy it; no restart is needed. See Replace certificates in docs/security.md.",
 	}, {
 		ID: "node-config", About: Node, Severity: Warning, Alert: 30 * time.Minute, Find: nodeConfig,
 		Means:  "A node has refused its file at a reload, or has lowered a limit because it may not open enough files.",

@@ -11,7 +11,7 @@ import (
 
 const (
 	seePairStates = "See A pair that is not well in docs/monitoring.md."
-	seeDhcpdAlone = "See A dhcpd that waits for its partner in docs/monitoring.md."
+	seeDhcpdAlone = "See A dhcpd that waits for its partner in docs/isc-dhcpd.md."
 	cureAnyPair   = "Look whether both servers run and reach each other, and read their logs. " + seePairStates
 )
 
@@ -59,7 +59,7 @@ func (r *relationship) cureAbsence(v verdict) string {
 	case r.mode == dhcpdFailover:
 		return start + "Only if it stays down, make " + own + " serve alone. " + seeDhcpdAlone
 	case r.own.isHub:
-		return start + "Send no command to " + own + ": it is a hub, and would apply it to all branches. See docs/details/kea.md#hub-and-spokes."
+		return start + "Send no command to " + own + ": it is a hub, and would apply it to all branches. See docs/kea.md#hub-and-spokes."
 	case r.own.state == inMaintenance:
 		return "The clients were handed to the wrong server. Restart Kea at " + own + ". It takes over after max-response-delay."
 	case r.own.state == partnerDown && r.name != "":

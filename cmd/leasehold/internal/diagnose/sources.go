@@ -175,7 +175,7 @@ func sourceRules() []Rule {
 		ID: "source-proves-less", About: Source, Severity: Note, Find: sourceProvesLess,
 		Means:  "The way in which a DHCP server is fed cannot prove at every moment that the cluster has all its leases.",
 		Effect: "With a feeder that answers no Look, a new lease may be called free for a moment. Otherwise some queries that find no lease get no answer.",
-		Cure:   "For a Kea with an SQL database, see docs/kea-database.md. Otherwise see What an agent can prove in docs/internals/proofs.md.",
+		Cure:   "For a Kea with an SQL database, see docs/kea-database.md. Otherwise see What an agent can prove in docs/ipv4.md.",
 	}, {
 		ID: SourceSilent, About: Source, Severity: Warning, Find: sourceSilent, HiddenBy: []string{NoQuorum, SourceUnfed, SourceUnreadable},
 		Means:  "A source has sent no change for ten times its usual pause, or none since its agent started, and for at least findings.source_silence.",
@@ -195,7 +195,7 @@ func sourceRules() []Rule {
 		ID: "source-skipped", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: findAgentProblems("A part of the DHCP configuration of %s is not in use", ingestv1.ProblemSkipped),
 		Means:  "An agent cannot read a part of its server's configuration, a link is larger than the cluster's limits, or one block `on commit` of ISC dhcpd replaces another.",
 		Effect: "Leases still arrive, and the rest of the configuration is in use. What was seen names the effect of each part.",
-		Cure:   "Change the place that the agent names. See A part of the configuration is not in use in docs/messages.md.",
+		Cure:   "Change the place that the agent names. See A part of the configuration is not in use in docs/troubleshooting.md.",
 	}, {
 		ID: SourceLostLeases, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: findAgentProblems("The DHCP server of %s may have lost leases", ingest.LostLeases),
 		Means:  "A DHCP server no longer lists leases that it had, and did not report their end.",
@@ -207,12 +207,12 @@ func sourceRules() []Rule {
 		ID: SourcesDisagree, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: sourcesDisagree,
 		Means:  "Two DHCP servers gave one address to different clients, two servers or agents share a name by mistake, or both servers of a pair serve alone.",
 		Effect: "A prefix may be routed to the wrong customer.",
-		Cure:   "See What TROUBLE says in docs/messages.md. See Sources that disagree in docs/troubleshooting.md.", Commands: []string{"leasehold sources", "leasehold bindings --conflicts"},
+		Cure:   "See What TROUBLE says and Sources that disagree in docs/troubleshooting.md.", Commands: []string{"leasehold sources", "leasehold bindings --conflicts"},
 	}, {
 		ID: "source-notice", About: Source, Severity: Note, Find: findAgentProblems("The agent of %s has a remark", ingestv1.ProblemNotice),
 		Means:  "An agent works, and has a remark on its server's configuration, such as leases with old subnet ids.",
 		Effect: "Some leases may be missing, or be on a wrong link.",
-		Cure:   "See What TROUBLE says in docs/messages.md.",
+		Cure:   "See What TROUBLE says in docs/troubleshooting.md.",
 	}}
 }
 

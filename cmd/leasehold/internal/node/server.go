@@ -36,7 +36,7 @@ func ServerCommand(version string) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, warnings, err := config.Load(file, sets)
 			if errors.Is(err, fs.ErrNotExist) {
-				return fmt.Errorf("%w\ndocs/install.md has a configuration to begin with, and `leasehold config reference` prints every key.\n"+
+				return fmt.Errorf("%w\ndocs/automation.md has a configuration to begin with, and `leasehold config reference` prints every key.\n"+
 					"To try a cluster on this machine, without any: leasehold dev", err)
 			}
 			if err != nil {

@@ -33,7 +33,7 @@ func cureOf(cause table.Cause) (cure string, commands []string) {
 	case table.NoProof:
 		return "The route comes when the client next renews its lease or dials in, if the service sees the server's reply. " +
 			"For that it must run, with the capability CAP_NET_RAW, and the uplink must not be in interfaces. " +
-			"If the DHCP server replaces client-ids, or the relay runs elsewhere, set up subscriber_addresses. See An interface for each session in docs/details/routes.md.", nil
+			"If the DHCP server replaces client-ids, or the relay runs elsewhere, set up subscriber_addresses. See An address for each subscriber in docs/ppp.md.", nil
 	case table.Reassigned:
 		return "The route comes when the cluster has the new lease. Start the DHCP server's agent. On a node:", []string{"leasehold doctor"}
 	case table.NotInAnswer:

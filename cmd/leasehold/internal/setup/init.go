@@ -69,7 +69,7 @@ func InitCommand() *cobra.Command {
 	fl.StringArrayVar(&nonVoters, "non-voter", nil, "a node without a vote, as for a distant region, NAME=ADDRESS; may be repeated, or a list with commas")
 	fl.StringArrayVar(&requested.Readers, "reader", nil, "a program that may read status and metrics, such as Prometheus; may be repeated, or a list with commas")
 	fl.BoolVar(&requested.IPv4, "ipv4", false, "also DHCPv4: nodes answer on port 67, and each agent also feeds the DHCPv4 server of its machine, as SOURCE-ipv4")
-	fl.BoolVar(&requested.Subscriptions, "subscriptions", false, "let relays subscribe to changes (active leasequery), in clear text; Linux routers with leasehold routes need this")
+	fl.BoolVar(&requested.Subscriptions, "subscriptions", false, "let relays subscribe to changes (active leasequery), in clear text; Linux routers with leasehold routes then have each change at once")
 	fl.StringVar(&requested.Name, "name", "", "the cluster's name (default: leasehold)")
 	fl.StringVar(&dir, "out", "cluster", "folder to write to")
 	return c

@@ -18,7 +18,7 @@ func Command() *cobra.Command {
 		Use:   "policy",
 		Short: "Show or change the access rules: who may ask, and what they see",
 		Long: "The cluster has one policy, which says who may ask and what they see. Every node obeys it, in addition to the stanzas in\n" +
-			"its own file. To add one relay, `leasehold relays add` is enough. docs/details/policy.md lists all that a policy can say.",
+			"its own file. To add one relay, `leasehold relays add` is enough. docs/policy.md lists all that a policy can say.",
 	}
 	c.AddCommand(getCommand(), applyCommand(), historyCommand(), rollbackCommand(), importCommand())
 	return c

@@ -45,6 +45,14 @@ func CodeBlocks(t testing.TB, page, language string) []string {
 	}
 }
 
+// ReadExample returns the text of a file below deploy/examples.
+func ReadExample(t testing.TB, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(Repository(t), "deploy/examples", name))
+	errtest.Must(t, err)
+	return string(text)
+}
+
 // ReadPages returns the text of pages below docs, one after the other.
 func ReadPages(t testing.TB, pages ...string) string {
 	t.Helper()

@@ -26,7 +26,7 @@ func (n *network) wantMissing(when string, l *simulatedLink, missing, clients ui
 	}
 }
 
-// With -v this prints the times of the table in docs/renewals.md.
+// With -v this prints the times of the table in the benchmark's README.
 func TestLossIsNamedInTimeAndLasts(t *testing.T) {
 	for _, fault := range []struct {
 		name           string
