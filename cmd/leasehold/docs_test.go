@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -54,10 +55,20 @@ func TestPolicyPage(t *testing.T) {
 // TestConfigurationByHand: the node that docs/automation.md writes by hand has nothing wrong with it.
 func TestConfigurationByHand(t *testing.T) {
 	blocks := clitest.CodeBlocks(t, "automation.md", "yaml")
-	if len(blocks) != 1 {
-		t.Fatalf("docs/automation.md has %d pieces of configuration, want 1", len(blocks))
+	if len(blocks) != 2 { // the second is client.yaml
+		t.Fatalf("docs/automation.md has %d pieces of configuration, want 2", len(blocks))
 	}
-	if _, warnings, err := config.Parse("node1.yaml", []byte(blocks[0]), nil); err != nil || len(warnings) > 0 {
+	dir := t.TempDir()
+	for line := range strings.Lines(clitest.CodeBlocks(t, "automation.md", "sh")[0]) { // the certificates and keys that it names
+		args := strings.Fields(line)[1:]
+		args[len(args)-1] = filepath.Join(dir, args[len(args)-1]) // --dir
+		root := newRoot("test")
+		root.SetArgs(args)
+		root.SetOut(io.Discard)
+		root.SetErr(io.Discard)
+		errtest.Must(t, root.ExecuteContext(t.Context()))
+	}
+	if _, warnings, err := config.Parse(filepath.Join(dir, "node1.yaml"), []byte(blocks[0]), nil); err != nil || len(warnings) > 0 {
 		t.Errorf("%v, warnings %v", err, warnings)
 	}
 }
