@@ -15,11 +15,11 @@
         mode: "0640"
         force: false
 
+    # No mode here: each file must keep the mode and the group that the package gave it.
     - name: Copy renewed certificates and keys
       ansible.builtin.copy:
         src: "{{ files }}/leasehold/{{ item }}"
         dest: /etc/leasehold/
-        mode: "0640"
       loop: [cluster-tls, feed-tls]
       when: (files ~ '/leasehold/' ~ item) is directory
 
