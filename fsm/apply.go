@@ -59,7 +59,7 @@ func (f *FSM) applyLog(l *raft.Log) Result {
 		f.store.Load().Advance(l.Index, f.Clock())
 		return Result{Index: l.Index, Clock: f.Clock()}
 	}
-	e, err := open(l.Data, f.unpacked)
+	e, err := f.unpacker.open(l.Data)
 	if err == nil && f.isInPrologue() {
 		_, err = ReadPrologue(l.Data)
 	}

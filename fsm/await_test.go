@@ -45,7 +45,7 @@ func TestAwaitedSourceKeepsItsLeases(t *testing.T) {
 
 func TestAwaitEntry(t *testing.T) {
 	f, b := newFSM(t), newLog(t)
-	e, err := open(b.add(AppendAwait(nil, 300, []uint16{1, 200}), nil).Data, nil)
+	e, err := new(unpacker).open(b.add(AppendAwait(nil, 300, []uint16{1, 200}), nil).Data)
 	errtest.Must(t, err)
 	if want := []byte{0xac, 2, 2, 1, 0xc8, 1}; e.kind != 14 || !bytes.Equal(e.payload, want) {
 		t.Errorf("type %d with %x, want 14 with %x", e.kind, e.payload, want)

@@ -53,7 +53,7 @@ func BenchmarkDecode(b *testing.B) {
 	var room []binding.Change
 	b.ReportAllocs()
 	for b.Loop() {
-		e, err := open(log.logs[0].Data, nil)
+		e, err := new(unpacker).open(log.logs[0].Data)
 		errtest.Must(b, err)
 		c := newCursor(e.payload)
 		c.session()

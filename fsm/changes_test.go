@@ -147,7 +147,7 @@ func FuzzEntry(f *testing.F) {
 		if len(data) >= entryHeader {
 			data = reseal(data)
 		}
-		e, err := open(data, nil)
+		e, err := new(unpacker).open(data)
 		if err != nil {
 			if !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrVersion) {
 				t.Fatalf("open: error %v", err)

@@ -32,7 +32,7 @@ const (
 // ReadPrologue reads a log entry from below FloorLevel. Each log begins with such entries: settings and ticks, up to the one that raises
 // the level to the floor or above. ends is true for that one. For any other entry the error wraps ErrOld.
 func ReadPrologue(entry []byte) (ends bool, err error) {
-	e, err := open(entry, nil)
+	e, err := new(unpacker).open(entry)
 	if err != nil {
 		return false, err
 	}

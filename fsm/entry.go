@@ -58,7 +58,7 @@ func (t Type) String() string {
 //	 0 magic     2  "LH"
 //	 2 version   1  1
 //	 3 type      1
-//	 4 flags     1  1: a node that does not know the type may ignore the entry, apart from its clock; 2: the payload is compressed
+//	 4 flags     1  1: a node that does not know the type may ignore the entry, apart from its clock; 2 or 4: the payload is compressed (pack.go)
 //	 5 reserved  3  zero
 //	 8 clock     8  milliseconds since 1970: the leader's cluster time when it proposed the entry
 //	16 crc       4  CRC-32C over the 16 octets before and the payload after
@@ -109,9 +109,8 @@ type opened struct {
 	payload   []byte
 }
 
-// open reads the header of a log entry. Compressed changes are unpacked into room, if that is large enough. The error wraps ErrCorrupt or
-// ErrVersion.
-func open(entry, room []byte) (opened, error) {
+// open reads the header of a log entry, and unpacks its payload. The error wraps ErrCorrupt or ErrVersion.
+func (u *unpacker) open(entry []byte) (opened, error) {
 	switch {
 	case len(entry) < entryHeader:
 		return opened{}, fmt.Errorf("%w: %d octets, a header has %d", ErrCorrupt, len(entry), entryHeader)
@@ -137,18 +136,13 @@ func open(entry, room []byte) (opened, error) {
 		return e, fmt.Errorf("%w: %d octets, more than %d", ErrCorrupt, len(entry), limit)
 	case stored != sum:
 		return e, fmt.Errorf("%w: checksum %08x, computed %08x", ErrCorrupt, stored, sum)
-	case entry[offFlags]&^(flagIgnorable|flagPacked) != 0 || entry[5]|entry[6]|entry[7] != 0:
+	case entry[5]|entry[6]|entry[7] != 0:
 		return e, fmt.Errorf("%w: flags %x", ErrCorrupt, entry[offFlags:offClock])
 	case e.clock < 0 || e.clock > maxClock:
 		return e, fmt.Errorf("%w: clock %d", ErrCorrupt, e.clock)
 	}
-	if e.kind != TypeChanges {
-		room = nil // the state may keep slices of the other types of entry
-	}
 	var err error
-	if entry[offFlags]&flagPacked != 0 {
-		e.payload, err = unpack(room, e.payload)
-	}
+	e.payload, err = u.unpack(e.kind, entry[offFlags], e.payload)
 	return e, err
 }
 

@@ -105,7 +105,7 @@ func TestHaltsAtAnEntryThatCannotBeRead(t *testing.T) {
 		"not sealed":            {unsealed, ErrCorrupt, "checksum"},
 		"newer version":         {changed(tick, set(2, 2)), ErrVersion, "entry of version 2, this node reads version 1"},
 		"unknown type":          {changed(tick, set(3, 200)), ErrVersion, "(type 200)"},
-		"unknown flag":          {changed(tick, set(4, 4)), ErrCorrupt, "flags"},
+		"unknown flag":          {changed(tick, set(4, 8)), ErrCorrupt, "flags"},
 		"reserved octet":        {changed(tick, set(7, 1)), ErrCorrupt, "flags"},
 		"clock past all time":   {changed(tick, set(9, 1)), ErrCorrupt, "clock"},
 		"clock before 1970":     {changed(tick, set(8, 0x80)), ErrCorrupt, "clock"},
@@ -192,7 +192,7 @@ func TestSealKeepsTheClockInBounds(t *testing.T) {
 	for clock, want := range map[binding.Time]binding.Time{-5: 0, 7: 7, maxClock + 5: maxClock} {
 		e := AppendTick(nil, 1)
 		Seal(e, clock)
-		if got, err := open(e, nil); err != nil || got.clock != want {
+		if got, err := new(unpacker).open(e); err != nil || got.clock != want {
 			t.Errorf("sealed at %d: %d, %v, want %d", clock, got.clock, err, want)
 		}
 	}

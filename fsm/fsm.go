@@ -48,10 +48,10 @@ type FSM struct {
 	term      uint64
 	applied   uint64           // index of the newest entry in the state
 	changes   []binding.Change // reused by every entry
-	unpacked  []byte           // reused buffer for the payload of compressed changes
-	restored  uint64           // the newest change in the restored snapshot
-	converted bool             // whether leases have changed by an entry from below FloorLevel
-	chain     uint64           // the rolling hash of the applied commands
+	unpacker  unpacker
+	restored  uint64 // the newest change in the restored snapshot
+	converted bool   // whether leases have changed by an entry from below FloorLevel
+	chain     uint64 // the rolling hash of the applied commands
 
 	mu       sync.Mutex // guards the next four fields; Raft's goroutine may read them without it
 	settings Settings
@@ -79,7 +79,7 @@ func New(config Config) *FSM {
 	if config.Logger == nil {
 		config.Logger = slog.New(slog.DiscardHandler)
 	}
-	f := &FSM{config: config, sources: sources{}, feed: watch.New(config.FeedSize), unpacked: make([]byte, MaxEntry)}
+	f := &FSM{config: config, sources: sources{}, feed: watch.New(config.FeedSize), unpacker: unpacker{room: make([]byte, MaxEntry)}}
 	f.level.Store(firstLevel)
 	f.setDocuments([DocumentKinds]Document{})
 	s := store.New()

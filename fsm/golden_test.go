@@ -120,7 +120,7 @@ func TestStoredEntriesAreReadOnlyWhole(t *testing.T) {
 		t.Fatalf("%d files: %v", len(files), err)
 	}
 	for _, file := range files {
-		e, err := open(stored(t, strings.TrimPrefix(file, "testdata/")), nil)
+		e, err := new(unpacker).open(stored(t, strings.TrimPrefix(file, "testdata/")))
 		errtest.Must(t, err)
 		f := newAtFloor(Config{Diverged: func(error) {}})
 		if err := f.applyEntry(e, &Result{Index: 100}); err != nil {

@@ -1,44 +1,95 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
+	"io"
 	"slices"
+	"sync"
 
 	"github.com/klauspost/compress/s2"
+	"github.com/klauspost/compress/zstd"
 )
 
-// flagPacked says that the payload of a log entry is compressed: a block of S2 (an extension of Snappy), which begins with the uncompressed length, a
-// varint.
-const flagPacked = 2
+// These flags say that the payload of a log entry is compressed.
+const (
+	flagS2   = 2 // a block of S2 (an extension of Snappy), which begins with the uncompressed length, a varint
+	flagZstd = 4 // a frame of Zstandard (RFC 8878), from format level 15 on
+)
 
-// AppendPacked compresses the payload of a log entry, and appends the compressed entry to dst. The input is an entry that another Append
-// function has built. A batch of leases shrinks to about 40 % of its size, because relays, clients and times repeat. This saves network
-// traffic and disk space on every node. If compression would not make the entry shorter, the entry is copied unchanged.
-func AppendPacked(dst, entry []byte) []byte {
-	from := len(dst)
-	dst = append(dst, entry[:entryHeader]...)
-	payload := entry[entryHeader:]
-	dst = slices.Grow(dst, s2.MaxEncodedLen(len(payload)))
-	//lint:ignore SA1019 stored logs and older nodes have S2, and its successor is another format
-	packed := s2.Encode(dst[len(dst):cap(dst)], payload)
-	if len(packed) >= len(payload) {
-		return append(dst, payload...)
-	}
-	dst[from+offFlags] |= flagPacked
-	return append(dst, packed...) // packed is already at this position in dst
+const maxPayload = MaxEntry - entryHeader
+
+// Packer compresses log entries. A batch of leases shrinks to about a fifth, because relays, clients and times repeat. That saves more than
+// its size on each disk: bbolt writes the last entries again with each new one. A Packer is safe for concurrent use, and should be shared,
+// because it takes some megabytes. The zero value is ready.
+type Packer struct {
+	once sync.Once
+	zstd *zstd.Encoder
 }
 
-// unpack decompresses the payload of a log entry into room, or into new memory if that is too small. The error wraps ErrCorrupt.
-func unpack(room, packed []byte) ([]byte, error) {
-	switch n, err := s2.DecodedLen(packed); {
-	case err != nil:
-		return nil, fmt.Errorf("%w: packed payload: %w", ErrCorrupt, err)
-	case n > MaxEntry-entryHeader:
-		return nil, fmt.Errorf("%w: packed payload of %d octets, more than %d", ErrCorrupt, n, MaxEntry-entryHeader)
+// Append compresses the payload of an entry that another Append function has built, and appends the entry to dst. level has the switches of
+// the cluster's format level. If compression would not make the entry shorter, it is copied unchanged.
+func (p *Packer) Append(dst, entry []byte, level Switches) []byte {
+	from, payload := len(dst), entry[entryHeader:]
+	dst = append(dst, entry[:entryHeader]...)
+	if level.Zstandard {
+		p.once.Do(func() { p.zstd, _ = newZstdWriter(nil, 2) }) // it fails only for invalid options
+		dst = p.zstd.EncodeAll(payload, dst)
+		dst[from+offFlags] |= flagZstd
+	} else {
+		dst = slices.Grow(dst, s2.MaxEncodedLen(len(payload)))
+		//lint:ignore SA1019 stored logs and older nodes have S2, and its successor is another format
+		dst = append(dst, s2.Encode(dst[len(dst):cap(dst)], payload)...)
+		dst[from+offFlags] |= flagS2
 	}
-	payload, err := s2.Decode(room, packed)
+	if len(dst)-from >= len(entry) {
+		return append(dst[:from], entry...)
+	}
+	return dst
+}
+
+// unpacker decompresses log entries. The zero value is ready.
+type unpacker struct {
+	room []byte // for the payload of changes
+	zstd *zstd.Decoder
+}
+
+// unpack returns the payload of an entry with these flags. That of changes is valid until the next call. The error wraps ErrCorrupt.
+func (u *unpacker) unpack(kind Type, flags byte, payload []byte) (_ []byte, err error) {
+	var room []byte
+	if kind == TypeChanges { // the state may keep slices of the other types of entry
+		room = u.room
+	}
+	switch flags &^ flagIgnorable {
+	case 0:
+	case flagS2:
+		payload, err = decodeS2(room, payload)
+	case flagZstd:
+		payload, err = u.decodeZstd(room, payload)
+	default:
+		return nil, fmt.Errorf("%w: flags %x", ErrCorrupt, flags)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: packed payload: %w", ErrCorrupt, err)
 	}
 	return payload, nil
+}
+
+func decodeS2(room, packed []byte) ([]byte, error) {
+	if n, err := s2.DecodedLen(packed); err != nil || n > maxPayload {
+		return nil, cmp.Or(err, fmt.Errorf("%d octets, more than %d", n, maxPayload))
+	}
+	return s2.Decode(room, packed)
+}
+
+func (u *unpacker) decodeZstd(room, packed []byte) (_ []byte, err error) {
+	if len(packed) == 0 { // the library takes that for an empty payload
+		return nil, io.ErrUnexpectedEOF
+	}
+	if u.zstd == nil {
+		if u.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxPayload)); err != nil {
+			return nil, err
+		}
+	}
+	return u.zstd.DecodeAll(packed, room[:0])
 }

@@ -4,13 +4,16 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/hashicorp/raft"
 	"github.com/klauspost/compress/s2"
 	"pgregory.net/rapid"
 
+	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/internal/test/rapidtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
@@ -47,39 +50,72 @@ func TestPackedEntryOctets(t *testing.T) {
 	sameAs(t, plain, reseal(packed))
 }
 
-func TestPackedEntryOfLevel6(t *testing.T) {
-	plain := leaseEntry(t, 100)
-	now := AppendPacked([]byte("before"), plain)
-	if string(now[:6]) != "before" || 2*len(now) > len(plain) {
-		t.Errorf("%d octets are packed into %d", len(plain), len(now))
+// eachPacking runs a test with the compression of each format level.
+func eachPacking(t *testing.T, test func(t *testing.T, pack func(dst, entry []byte) []byte)) {
+	for _, l := range []uint32{level.Floor, level.Max} {
+		t.Run(fmt.Sprint("level ", l), func(t *testing.T) {
+			var p Packer
+			test(t, func(dst, entry []byte) []byte { return p.Append(dst, entry, level.At(l)) })
+		})
 	}
-	sameAs(t, plain, reseal(now[6:]))
-	// Another release may pack otherwise, but must read this.
-	sameAs(t, plain, stored(t, "v6/packed.entry"))
+}
+
+func TestPackedEntryIsShorterAndDoesTheSame(t *testing.T) {
+	eachPacking(t, func(t *testing.T, pack func(dst, entry []byte) []byte) {
+		for _, n := range []int{10, 100, MaxChanges} {
+			plain := leaseEntry(t, n)
+			packed := pack([]byte("before"), plain)
+			if string(packed[:6]) != "before" || 2*len(packed) > len(plain) {
+				t.Errorf("%d octets are packed into %d", len(plain), len(packed))
+			}
+			sameAs(t, plain, reseal(packed[6:]))
+		}
+	})
+}
+
+// Another release may pack otherwise, but must read these.
+func TestStoredPackedEntries(t *testing.T) {
+	for _, file := range []string{"v6/packed.entry", "v15/packed.entry"} {
+		sameAs(t, leaseEntry(t, 100), stored(t, file))
+	}
+}
+
+func TestNodesOfTheFloorGetS2(t *testing.T) {
+	if packed := new(Packer).Append(nil, leaseEntry(t, 100), level.At(level.Floor)); packed[offFlags] != flagS2 {
+		t.Errorf("flags %x, want %x", packed[offFlags], flagS2)
+	}
 }
 
 func TestWhatDoesNotBecomeShorterStays(t *testing.T) {
-	if tick := newLog(t).tick(10).Data; !bytes.Equal(AppendPacked(nil, tick), tick) {
-		t.Errorf("%x is packed as %x", tick, AppendPacked(nil, tick))
-	}
+	eachPacking(t, func(t *testing.T, pack func(dst, entry []byte) []byte) {
+		if tick := newLog(t).tick(10).Data; !bytes.Equal(pack(nil, tick), tick) {
+			t.Errorf("%x is packed as %x", tick, pack(nil, tick))
+		}
+	})
 }
 
 func TestDamagedPackedEntry(t *testing.T) {
-	packed := AppendPacked(nil, leaseEntry(t, 20))
-	for n := entryHeader; n < len(packed); n++ {
-		if _, err := open(reseal(bytes.Clone(packed[:n])), nil); !errors.Is(err, ErrCorrupt) {
-			t.Fatalf("the first %d of %d octets: %v, want ErrCorrupt", n, len(packed), err)
+	eachPacking(t, func(t *testing.T, pack func(dst, entry []byte) []byte) {
+		packed := pack(nil, leaseEntry(t, 20))
+		header := slices.Clip(packed[:entryHeader])
+		damaged := map[string][]byte{
+			"octets behind":    append(bytes.Clone(packed), 0),
+			"more than can be": pack(nil, append(appendEntryHeader(nil, TypeChanges), make([]byte, maxPayload+1)...)),
+			"all of memory":    binary.AppendUvarint(header, 1<<32-1),
+			"both flags":       slices.Concat(header[:offFlags], []byte{flagS2 | flagZstd}, packed[offFlags+1:]),
 		}
-	}
-	for name, payload := range map[string][]byte{
-		"octets behind":    append(bytes.Clone(packed[entryHeader:]), 0),
-		"more than can be": binary.AppendUvarint(nil, MaxEntry),
-		"all of memory":    binary.AppendUvarint(nil, 1<<32-1),
-	} {
-		if _, err := open(reseal(append(bytes.Clone(packed[:entryHeader]), payload...)), nil); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("%s: %v, want ErrCorrupt", name, err)
+		for n := entryHeader; n < len(packed); n++ {
+			damaged[fmt.Sprint("the first ", n, " octets")] = bytes.Clone(packed[:n])
 		}
-	}
+		for name, entry := range damaged {
+			if _, err := new(unpacker).open(reseal(entry)); !errors.Is(err, ErrCorrupt) {
+				t.Errorf("%s: %v, want ErrCorrupt", name, err)
+			}
+		}
+		if _, err := new(unpacker).open(reseal(pack(nil, append(appendEntryHeader(nil, TypeChanges), make([]byte, maxPayload)...)))); err != nil {
+			t.Errorf("the largest entry: %v", err)
+		}
+	})
 }
 
 // TestStateKeepsNothingOfUnpackedEntries packs every entry of a log, and overwrites the room for unpacking after each. The state must be that of the
@@ -100,12 +136,12 @@ func TestStateKeepsNothingOfUnpackedEntries(t *testing.T) {
 			if l.Type == raft.LogCommand {
 				//lint:ignore SA1019 stored logs and older nodes have S2, and its successor is another format
 				other.Data = append(bytes.Clone(l.Data[:entryHeader]), s2.Encode(nil, l.Data[entryHeader:])...)
-				other.Data[offFlags] |= flagPacked
+				other.Data[offFlags] |= flagS2
 				reseal(other.Data)
 			}
 			packed.Apply(&other)
-			if used = used || packed.unpacked[0] != 0; overwrite {
-				clear(packed.unpacked[:len(l.Data)])
+			if used = used || packed.unpacker.room[0] != 0; overwrite {
+				clear(packed.unpacker.room[:len(l.Data)])
 			}
 		}
 		packed.chain = plain.chain // the rolling hash is of the entries' octets

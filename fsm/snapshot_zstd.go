@@ -15,13 +15,18 @@ const (
 	zstdWindow = 1 << 20 // octets. What repeats is in neighbouring records
 )
 
+// newZstdWriter returns an encoder that uses up to so many processors. It adds no checksum, because blocks and entries have their own.
+func newZstdWriter(w io.Writer, processors int) (*zstd.Encoder, error) {
+	return zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(zstdWindow),
+		zstd.WithEncoderConcurrency(processors), zstd.WithEncoderCRC(false))
+}
+
 // compressed is a store that is written as a Zstandard stream.
 type compressed struct{ view *store.View }
 
 // WriteTo compresses the store into w. It returns the size before compression.
 func (c compressed) WriteTo(w io.Writer) (int64, error) {
-	z, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(zstdWindow),
-		zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false)) // the blocks have checksums
+	z, err := newZstdWriter(w, 1)
 	if err != nil {
 		return 0, err
 	}

@@ -37,6 +37,7 @@ type converter struct {
 	octets  []byte // the chains and link names of a batch
 	scratch []byte // the entry while it is written
 	packed  []byte // the same, packed
+	packer  *fsm.Packer
 
 	now   binding.Time // cluster time, if the batch follows a whole list of its server's leases; else 0
 	level fsm.Switches
@@ -84,7 +85,7 @@ func (c *converter) entry(s fsm.Session, in []byte, held int64) ([]byte, error) 
 	if err != nil {
 		return nil, c.findInvalidChange(err)
 	}
-	c.packed = fsm.AppendPacked(c.packed[:0], c.scratch)
+	c.packed = c.packer.Append(c.packed[:0], c.scratch, c.level)
 	return bytes.Clone(c.packed), nil
 }
 

@@ -77,6 +77,7 @@ type Service struct {
 	reports  *reports
 	local    localSessions
 	first    firstSession
+	packer   fsm.Packer
 	open     atomic.Int64
 	hold     time.Duration   // how long to wait for a leader: leaderHold
 	patience time.Duration   // how often a session that waits for its turn is reassured: reassureEvery

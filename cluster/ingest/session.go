@@ -81,7 +81,7 @@ func newLocalSession(s *Service, stream ingestv1.Ingest_FeedServer, session fsm.
 	return &localSession{service: s, stream: stream, session: session, hello: clip(instance, maxInstance),
 		arrivals: make(chan arrival, ingestv1.MaxBatchesInFlight), flights: make(chan pendingBatch, maxInFlight), limit: limit, room: semaphore.NewWeighted(limit),
 		looks: looks{due: make(chan struct{}, 1)}, began: time.Now(), since: max(s.node.Now(), 1), ended: make(chan struct{}),
-		transit: transit{hello: time.Now()}}
+		transit: transit{hello: time.Now()}, convert: converter{packer: &s.packer}}
 }
 
 // sessionLimit returns how many octets a new session may have in flight, given the number of sessions including the new one. The limit stays

@@ -15,10 +15,11 @@ type Switches struct {
 	EndlessGrace bool // the grace time may be unlimited, and is by default
 	ChangedPools bool // a missing lease outside the pools of its subnet is no sign of a loss
 	Facts        bool // the store keeps what each server has, and derives the lease of an address
+	Zstandard    bool // entries are compressed with Zstandard, in place of S2
 }
 
 // At returns the switches of a level.
 func At(level uint32) Switches {
 	on := level > Floor
-	return Switches{Watches: on, EndlessGrace: on, ChangedPools: on, Facts: on}
+	return Switches{Watches: on, EndlessGrace: on, ChangedPools: on, Facts: on, Zstandard: on}
 }
