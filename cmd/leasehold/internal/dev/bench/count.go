@@ -26,7 +26,7 @@ type countRun struct {
 	took    samples // ms of each count beside queries
 }
 
-// measureCount measures queries over UDP at a node that counts its leases. The reference is the same node without a count.
+// measureCount measures queries over UDP at a node that counts its leases for a command, and so does not rest. The reference is the same node without a count.
 func (m *benchRun) measureCount() error {
 	if err := m.killNodes(); err != nil { // they count too
 		return err

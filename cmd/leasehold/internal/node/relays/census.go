@@ -16,7 +16,6 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/renewals"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/link"
-	"github.com/leasehold/leasehold/fsm/store"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
@@ -100,16 +99,15 @@ type walker struct {
 	sourcesWithoutRelayData []uint64 // counts of leases without relay data, indexed by source number
 }
 
-// takeCensus counts the leases in a view, and shows them to a tracker of renewals. It returns nil if ctx ends first.
-func takeCensus(ctx context.Context, view *store.View, tracker *renewals.Tracker) *census {
-	r := newRenewalCount(view, tracker)
+// takeCensus counts the leases in the view of r, and shows them to its tracker of renewals. It returns nil if ctx ends first.
+func takeCensus(ctx context.Context, r *renewalCount) *census {
 	c := countFamilies(ctx, r)
 	if c == nil {
 		return nil
 	}
-	c.staleAt = tracker.FinishCount(view.Clock(), r.clients, r)
+	c.staleAt = r.tracker.FinishCount(r.view.Clock(), r.clients, r)
 	if c.unshared.hasAny || c.ipv4.unshared.hasAny { // neither a look nor a partner's copy of a lease counts as a change
-		c.staleAt = min(c.staleAt, view.Clock()+sharingTime/3)
+		c.staleAt = min(c.staleAt, r.view.Clock()+sharingTime/3)
 	}
 	c.countSharedNetworks()
 	c.findFullest()

@@ -96,7 +96,7 @@ func TestGreenNeedsEvidence(t *testing.T) {
 				r.CertificateNotAfter = now.Add(tc.ends).Unix()
 			}
 		}
-		j := joinRelays(newRoster(p, requestors, true), m, takeCensus(t.Context(), view, new(renewals.Tracker)), now)
+		j := joinRelays(newRoster(p, requestors, true), m, takeCensus(t.Context(), newRenewalCount(view, new(renewals.Tracker))), now)
 		j.findUnsent(view, &unsentCache{})
 		steps := diagnose.Steps(j.report(), j.list(me)[0], nil)
 		got := steps[4].State

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/node/renewals"
@@ -33,6 +34,7 @@ const (
 type counter struct {
 	view             func() *store.View
 	wanted           chan struct{} // holds a token when run should take a new census
+	awaited          atomic.Int32  // how many commands wait for a fresh census
 	renewals         renewals.Tracker
 	peaks, peaksIPv4 peakHistory // only the goroutine of run uses these
 
@@ -61,7 +63,9 @@ func (c *counter) run(ctx context.Context, ready <-chan struct{}) {
 			tracker = &c.renewals
 		default:
 		}
-		counted := takeCensus(ctx, view, tracker)
+		count := newRenewalCount(view, tracker)
+		count.awaited = &c.awaited
+		counted := takeCensus(ctx, count)
 		if counted != nil && tracker != &c.renewals {
 			counted.staleAt = 0
 		}
@@ -98,6 +102,10 @@ func (c *counter) getAtOnce(ctx context.Context, view *store.View) *census {
 func (c *counter) get(ctx context.Context, fresh bool, timeout time.Duration) *census {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	if fresh {
+		c.awaited.Add(1)
+		defer c.awaited.Add(-1)
+	}
 	asked, view := time.Now(), c.view()
 	change, linksChanged, clock := view.Change(), view.LinksChanged(), view.Clock()
 	leastWalk := time.Duration(view.Len()) * walkPerLease // while a cluster is filled, the last walk says little about the next

@@ -41,7 +41,7 @@ func onlyIPv4(t *testing.T) *census {
 	s.Apply(store.Batch{Index: 1, Clock: 1000, Source: "kea4", Changes: changes})
 	view := s.View()
 	defer view.Release()
-	return takeCensus(t.Context(), view, new(renewals.Tracker))
+	return takeCensus(t.Context(), newRenewalCount(view, new(renewals.Tracker)))
 }
 
 func rosterOf(t *testing.T, relays ...config.Relay) *roster {

@@ -102,7 +102,7 @@ func BenchmarkCensus(b *testing.B) {
 		b.Run([]string{"census", "census with renewals"}[i], func(b *testing.B) {
 			tracker := new(renewals.Tracker)
 			for b.Loop() {
-				if c := takeCensus(b.Context(), view, tracker); c.leases != 1e6 || len(c.byRelayID) != 100 {
+				if c := takeCensus(b.Context(), newRenewalCount(view, tracker)); c.leases != 1e6 || len(c.byRelayID) != 100 {
 					b.Fatalf("%d leases, %d relay-ids", c.leases, len(c.byRelayID))
 				}
 			}

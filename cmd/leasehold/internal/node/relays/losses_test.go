@@ -40,7 +40,7 @@ func twoLinks(t *testing.T) *census {
 	s.Apply(store.Batch{Index: 2, Clock: 1000, Source: "four", Changes: four})
 	view := s.View()
 	defer view.Release()
-	return takeCensus(t.Context(), view, new(renewals.Tracker))
+	return takeCensus(t.Context(), newRenewalCount(view, new(renewals.Tracker)))
 }
 
 func rulesOf(t *testing.T, text string) policy.Rules {

@@ -1,6 +1,9 @@
 package relays
 
-import "time"
+import (
+	"sync/atomic"
+	"time"
+)
 
 // A count of a million leases keeps a processor busy for a third of a second. So it works in steps, and rests between them. runtime.Gosched
 // would not do: it looks for no packets, and leaves nothing to other processes.
@@ -12,15 +15,17 @@ const (
 
 // pacer makes a count give way to queries.
 type pacer struct {
-	hurries        bool      // it does not rest
-	step           time.Time // when the present step began
+	hurries        bool          // it does not rest
+	awaited        *atomic.Int32 // nor does it while this is above 0; may be nil
+	step           time.Time     // when the present step began
 	worked, rested time.Duration
 }
 
 // GiveWay rests if the present step is over. On a busy machine rests last too long, and then it leaves some out.
 func (p *pacer) GiveWay() {
 	worked := time.Since(p.step)
-	if p.hurries || worked < stepTime {
+	isAwaited := p.awaited != nil && p.awaited.Load() > 0
+	if p.hurries || isAwaited || worked < stepTime {
 		return
 	}
 	if p.worked += worked; p.rested < 2*restFactor*p.worked {

@@ -94,7 +94,7 @@ func censusWith(t *testing.T, links []binding.Link, leases string) *census {
 	s.Apply(store.Batch{Index: 1, Clock: 1000, Source: "server", Changes: changes})
 	view := s.View()
 	defer view.Release()
-	return takeCensus(t.Context(), view, new(renewals.Tracker))
+	return takeCensus(t.Context(), newRenewalCount(view, new(renewals.Tracker)))
 }
 
 func TestDeclinedAddressesCountAsUsed(t *testing.T) {

@@ -30,7 +30,7 @@ func warningsAbout(t *testing.T, relay config.Relay, leases ...binding.Binding) 
 	defer view.Release()
 	requestors, err := policydoc.Requestors(p, nil)
 	errtest.Must(t, err)
-	j := joinRelays(newRoster(p, requestors, true), queryRecords{}, takeCensus(t.Context(), view, new(renewals.Tracker)), time.Now())
+	j := joinRelays(newRoster(p, requestors, true), queryRecords{}, takeCensus(t.Context(), newRenewalCount(view, new(renewals.Tracker))), time.Now())
 	for _, f := range diagnose.Find(&adminv1.Overview{Relays: j.report()}) {
 		if f.GetSeverity() != diagnose.Note {
 			ids += f.GetId()
