@@ -25,7 +25,7 @@
 // changes, for at most Config.Linger. An agent reports its state to the cluster (ingestv1.Report), to its process (Agent.Status, Agent.Reasons)
 // and to Prometheus (Metrics).
 //
-// A source is either IPv6 or IPv4: its first resync or change sets the family. IPv4 data is not sent to a cluster that does not support it.
+// A source is either IPv6 or IPv4: its first resync or change sets the family.
 //
 // The cluster answers that an IPv4 address is free, and ends a lease by the clock, only after the agent has looked at its server: see Looker.
 //

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	metrics "github.com/hashicorp/go-metrics/compat"
 	"github.com/hashicorp/raft"
 )
 
@@ -93,7 +92,6 @@ func (l *snapshotLoops) snapshot(to raft.ServerID, index uint64, size int64) {
 	if n != loopAlarm {
 		return
 	}
-	metrics.IncrCounterWithLabels([]string{"raft", "transport", "snapshot_loop"}, 1, []metrics.Label{{Name: "peer_id", Value: string(to)}})
 	l.logger.Error("a node keeps receiving snapshots and does not catch up; keep more of the log (trailing_logs), or, if its log conflicts with the cluster's, "+
 		"set cluster.bootstrap_expect: 0 there and empty its data directory so that it joins again", "peer", to, "snapshots", n, "index", index, "octets", size)
 }

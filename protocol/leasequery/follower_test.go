@@ -74,7 +74,7 @@ func (f *follower) step(idle bool) bool {
 		}
 	}
 	f.hear(out[before:])
-	if f.recovered { // the subscription looks again before anything else happens: see DESIGN.md of links
+	if f.recovered { // the subscription looks again before anything else happens
 		f.recovered = false
 		f.sub.Pause()
 		f.step(false)

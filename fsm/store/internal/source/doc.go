@@ -10,7 +10,7 @@
 //	Memory       a number in a resync that changes when the server may have lost leases
 //	missing      a lease that a resync lacks, although nothing proves that it has ended
 //	look         an agent's proof that the cluster has all that its server had at some time. The source is complete up to the oldest look
-//	contest      an IPv4 lease that a server has, and the table has not. It is stale if the lease has ended at another server
+//	contest      at format level 14: an IPv4 lease that a server has, and the table has not. It is stale if the lease has ended at another server
 //
 // DESIGN.md has the reasons.
 package source
