@@ -110,9 +110,8 @@ func TestExamples(t *testing.T) {
 		{"A+1P B+1P A-1 B-1 A+2Q B+2Q A=1P B=1P", "2Q", "2Q"},
 		{"A+1P Ax1 apart", "none", "none"},
 		{"A+1P B+1P B!", "none", "silent"},
-		{"A+1P B+1P apart B!", "1P", "1P"},
-		{"A+1P B+1P apart B! healed A!", "none", "none"},
-		{"apart B+1P A+2Q A-2 healed B!", "1P", "silent"}, // B has got the decline of 2 from A
+		{"A+1P B+1P apart B!", "none", "silent"},
+		{"apart B+1P healed B!", "1P", "silent, warning"}, // it may come from A, whose agent has missed another client
 	} {
 		for ipv4, want := range map[bool]string{false: tc.ipv6, true: tc.ipv4} {
 			p := newPair(ipv4)

@@ -241,8 +241,9 @@ func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 		if held == nil {
 			return
 		}
-		if r.Reason == binding.Declined && held.mayBeAtPartner() && !held.WasTogether() {
-			r.End = Deleted // like a deletion, it may be meant for the partner's client
+		if r.Reason == binding.Declined && held.mayBeAtPartner() && !held.WasTogether() { // it may be that of the partner's client
+			held.end(max(held.End, Overwritten), binding.Declined, held.At, now)
+			return
 		}
 		r.DUID, r.IAID, r.ClientID = held.DUID, held.IAID, held.ClientID
 	}

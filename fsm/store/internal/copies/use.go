@@ -1,6 +1,9 @@
 package copies
 
-import "github.com/leasehold/leasehold/fsm/store/internal/record"
+import (
+	"github.com/leasehold/leasehold/fsm/binding"
+	"github.com/leasehold/leasehold/fsm/store/internal/record"
+)
 
 // Use says whether a client may still use a lease.
 type Use uint8
@@ -25,7 +28,7 @@ func (all Facts) useOf(x *Fact, now Time) (use Use, isSettled bool) {
 			isOutdated = isOutdated || hasOvertaken(y, x)
 			continue
 		}
-		isEnded = isEnded || needsNoPartner(y, x)
+		isEnded = isEnded || needsNoPartner(y, x) || all.isOwnDecline(y)
 		isOutdated = isOutdated || outdates(y, x)
 		if all.isConfirmed(y, x) || all.isTrueDeletion(y, x, now) {
 			isExplained = true
@@ -79,6 +82,11 @@ func needsNoPartner(y, x *Fact) bool {
 		return !x.Held
 	}
 	return outdates(y, x) || (shareDatabase(y, x) && !y.isInferred())
+}
+
+// isOwnDecline reports whether the decline y is of its server's client. A partner that has had this client has given the address to no other.
+func (all Facts) isOwnDecline(y *Fact) bool {
+	return y.Reason == binding.Declined && all.has(func(z *Fact) bool { return z.Server != y.Server && z.HasLease() && z.IsOfClient(y) })
 }
 
 // shareDatabase reports whether two agents have read y and x in one database.
