@@ -141,6 +141,25 @@ func TestRenewalInTheSecondOfAMoveDoesNotUndoIt(t *testing.T) {
 	}
 }
 
+func TestRenewalOfARestoredCopyKeepsTheLaterPort(t *testing.T) {
+	for _, isRenewedBefore := range []bool{false, true} {
+		p := newPair(true)
+		p.play("A+1P B+1P")
+		backup := p.granted["1P"]
+		if isRenewedBefore {
+			delete(p.granted, "1P")
+			p.play("A+1P B+1P")
+		}
+		p.play("A+1Q B+1Q")
+		p.granted["1P"] = backup
+		p.play("A=1P B=1P")
+		delete(p.granted, "1P")
+		if got := p.describe(p.play("A+1P B+1P")); got != "1Q" {
+			t.Errorf("renewed between backup and move: %v. The answer is %s, want 1Q", isRenewedBefore, got)
+		}
+	}
+}
+
 func TestFactsGoWhenTheirLeasesHaveRunOut(t *testing.T) {
 	p := newPair(true)
 	p.play("apart A+1P B+2Q healed A+2Q A-2 B-2")

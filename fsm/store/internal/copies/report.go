@@ -90,11 +90,12 @@ func (by *Reporter) date(r, latest *Fact, now Time) Time {
 
 // isLater reports whether r follows the latest lease of its server. Otherwise the server has gone back, or repeats itself. same is the server's
 // fact of that client and port, or nil.
-func (by *Reporter) isLater(r, same, latest *Fact, ipv4 bool) bool {
+func (by *Reporter) isLater(r, same, held, latest *Fact, ipv4 bool) bool {
+	renewsHeld := held != nil && held.IsOfClient(r) && held.isAtPortOf(r)
 	switch {
 	case latest == nil:
 		return true
-	case ipv4 && same != nil && same.Held && same.Passed && latest.HasPort && same.IsOfClient(latest):
+	case ipv4 && renewsHeld && same.Passed && latest.HasPort && same.IsOfClient(latest):
 		return false // a renewal by unicast repeats the port that the server has stored
 	case !by.Server.HasPartner && (!by.IsListing || (latest.Memory == by.Memory && !latest.isLacking())):
 		return true
@@ -113,7 +114,7 @@ func (all *Facts) NoteLease(by *Reporter, r *Fact, ipv4 bool, now Time) (signs S
 	held, latest := all.own(by.Server)
 	r.Server, r.At = by.Server, by.date(r, latest, now)
 	same := all.find(by.Server, r)
-	isLater := by.isLater(r, same, latest, ipv4)
+	isLater := by.isLater(r, same, held, latest, ipv4)
 	isKnown := same != nil && same.Stamp == r.Stamp
 	signs = Signs{
 		Kept:   held != nil && held.IsOfClient(r),

@@ -233,7 +233,8 @@ func (r *Derived) judgeAbsence(x *copies.Fact) (isRemoved bool) {
 		x.EndReplaced(r.Clock)
 	case !x.Held:
 	case state == binding.Swept && r.isListedByAnother(x):
-		return true
+		x.IsListed = false
+		return !x.Passed // the next listing could not bring that mark back
 	case state == binding.Swept && x.Shadowed && !x.WasTogether():
 		r.leave(x, x.Memory, copies.Overwritten)
 	case state == binding.Swept:

@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
+	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 	"github.com/leasehold/leasehold/internal/proof"
 )
@@ -285,6 +286,37 @@ func TestCopyFromTheReturningPartnerBringsNoFormerPort(t *testing.T) {
 		}
 		s.Send("x", a.Epoch, s.EndOf(moved, binding.Released))
 		s.WantLeases(t, "the client has released", 0)
+	}
+}
+
+// Two agents list one restored database in turns. Then the client renews by unicast, and the server repeats the port that it has stored.
+func TestRestoredDatabaseBringsNoFormerPort(t *testing.T) {
+	s, a, b := storetest.NewDriver(), storetest.Run("a", 1), storetest.Run("b", 2)
+	s.SetLevel(level.Max)
+	list := func(memory uint64, leases ...binding.Change) {
+		for _, agent := range []store.Statement{a, b, a, b} {
+			agent.Memory = memory
+			s.State("x", agent, append(leases, storetest.PairPool())...)
+			s.LookAfter(1000, agent.Agent)
+		}
+	}
+	report := func(port string) binding.Change {
+		s.LookAfter(10_000, "a", "b")
+		l := binding.Lease4{Address: netip.MustParseAddr(storetest.PairAddress), HardwareType: 1, HardwareAddress: []byte{1}, RelayAgentInfo: []byte(port)}
+		lease := storetest.Grant4(l, s.Now)
+		s.Send("x", a.Epoch, lease)
+		s.Send("x", b.Epoch, lease)
+		return lease
+	}
+	list(1)
+	backup, moved := report("\x01\x01a"), report("\x01\x01b")
+	list(2, backup)
+	report("\x01\x01a")
+	v := s.View()
+	defer v.Release()
+	var c binding.Client
+	if !v.Select(binding.Query{By: binding.ByAddress, Key: moved.Binding.Key()}).Next(&c) || !bytes.Equal(c.Entries[0].Options, moved.Binding.Options) {
+		t.Errorf("the lease is %+v, want it at the port b", c.Entries)
 	}
 }
 
