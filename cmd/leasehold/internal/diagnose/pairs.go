@@ -25,12 +25,12 @@ func pairRules() []Rule {
 		Means: "A DHCPv4 server has leases that the cluster does not count as in use. They may have ended at another server, as after releases while it was down. " +
 			"Or Kea refused them while its disk was full, and wrote them later.",
 		Effect: "Queries for these addresses and their clients get no answer. Bulk answers leave them out.",
-		Cure:   "Wait until these leases run out. Only if no client uses them, delete them at that server (Kea: lease4-del; dhcpd: omshell): that frees their addresses. If the other server was wiped, restart it: it then copies them.",
+		Cure:   "Wait until these leases run out. Only if no client uses them, delete them at that server (Kea: lease4-del; dhcpd: omshell): that frees their addresses. If the other server was wiped, let it copy them. See Servers that differ in docs/monitoring.md.",
 	}, {
 		ID: "leases-deleted", About: Source, Severity: Note, Alert: 2 * time.Minute, Find: leasesDeleted,
 		Means:  "One server of a pair has deleted leases that its partner still has, as after a wipe, or after releases while the partner was down. It is a warning while that partner is away or in maintenance.",
 		Effect: "These leases are still answered. While the partner is down, their addresses can be given twice. If the partner loses its data too, they end at once.",
-		Cure:   "If clients still use them, copy them from the partner, which must run: restart the server that has deleted them, or use `ha-sync` at a backup server. Otherwise wait until they run out.",
+		Cure:   "If clients still use them, copy them from the partner, which must run. See Servers that differ in docs/monitoring.md. Otherwise wait until they run out.",
 	}, {
 		ID: "agent-refused", About: Source, Severity: Critical, Alert: time.Minute, Find: agentRefused,
 		Means:  "A source has 32 agents, which is the limit, and the cluster refuses another.",
@@ -68,7 +68,7 @@ func leasesDeleted(o *adminv1.Overview) (out []*Finding) {
 		if away := absentHolder(s); away != "" && o.GetSources().GetAgentsMissing() == "" { // without the leader, all agents seem away
 			f.Severity, f.Title = Warning, f.GetTitle()+", and "+away+" is away or in maintenance"
 			f.Effect = "The server that has deleted these leases takes their addresses for free, so they can be given twice."
-			f.Cure = "First bring " + away + " back, with its agent and its leases. If clients still use them, then restart the server that has deleted them: it copies them from its partner."
+			f.Cure = "First bring " + away + " back, with its agent and its leases. If clients still use them, then copy them to the server that has deleted them. See Servers that differ in docs/monitoring.md."
 		}
 		out = append(out, f)
 	}

@@ -200,7 +200,7 @@ func sourceRules() []Rule {
 		ID: SourceLostLeases, About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: findAgentProblems("The DHCP server of %s may have lost leases", ingest.LostLeases),
 		Means:  "A DHCP server no longer lists leases that it had, and did not report their end.",
 		Effect: "The cluster keeps them, so relays are served. But the server may give the same prefixes to other clients.",
-		Cure: "If the server has lost its leases, give them back with `leasehold export`: see Give a DHCP server its leases back in docs/maintenance.md. Otherwise they stay until they run out. " +
+		Cure: "If the server has lost its leases, give them back (Kea: `leasehold export`). See Give a DHCP server its leases back in docs/maintenance.md. Otherwise they stay until they run out. " +
 			"Only if no client uses them, run `leasehold sources forget SOURCE --missing`: it ends all missing leases at once. " +
 			"An agent that asks Kea for its leases also counts those as missing that were deleted from an SQL database; with --database it sees the difference.",
 	}, {

@@ -31,6 +31,31 @@ func TestDeletionsAtOneServerAreCounted(t *testing.T) {
 	want("both have it again", nil)
 }
 
+func TestLeaseThatIsBackInAnOlderVersionIsNoDeletion(t *testing.T) {
+	first := storetest.Grant6(1, storetest.NewDriver().Now-5000)
+	s, a, _ := storetest.NewPair(first)
+	renewed := storetest.Grant6(1, s.Now)
+	s.Send("x", a.Epoch, renewed, s.EndOf(renewed, binding.Deleted), first) // the partner was down, and has given its copy back
+	s.LookAfter(10_000, "a", "b")
+	if got := s.Deletions("x"); len(got) > 0 {
+		t.Errorf("deletions: %v", got)
+	}
+}
+
+func TestReleasedLeaseThatIsBackIsNoDifference(t *testing.T) {
+	lease := storetest.Grant6(1, storetest.NewDriver().Now-5000)
+	s, a, _ := storetest.NewPair(lease)
+	s.Send("x", a.Epoch, s.EndOf(lease, binding.Released))
+	s.LookAfter(1000, "a", "b")
+	s.Send("x", a.Epoch, lease) // the partner was down, and has given its copy back
+	e, isActive := s.Active(1)
+	v := s.View()
+	defer v.Release()
+	if !isActive || (e.IsUnshared && !v.IsEndedElsewhere(lease.Binding.DUID, &e)) {
+		t.Errorf("active: %v. The partner counts as lacking %+v", isActive, e)
+	}
+}
+
 func TestDeletionsDuringMaintenanceAreCounted(t *testing.T) {
 	wiped := storetest.Grant6(1, storetest.NewDriver().Now-1000)
 	s, a, _ := storetest.NewPair(wiped)

@@ -145,14 +145,15 @@ func (v FactsView) DoubtOfClients(s *proof.Set, matches func(duid []byte, e *bin
 	return doubt
 }
 
-// WasEnded reports whether some server has ended a client's lease of an address, and has not had it since.
+// WasEnded reports whether some server has ended a client's lease of an address. A server may have that lease again, from its partner's old copy.
 func (v FactsView) WasEnded(k binding.Key, duid []byte) bool {
 	servers := v.Sources.Servers()
 	for concern := range copies.History {
 		if octets := v.Table.FindFacts(&table.FactsKey{Concern: concern, Address: record.AddressOf(k)}); octets != nil {
 			all, _ := new(copies.Codec).Read(nil, octets, &servers)
 			return slices.ContainsFunc(all, func(x copies.Fact) bool {
-				return x.End != copies.NoEnd && !x.Held && !x.Renewed && bytes.Equal(x.DUID, duid)
+				hasEnded, isOldCopy := x.End != copies.NoEnd && !x.Held && !x.Renewed, x.Held && x.Use == copies.Gone
+				return (hasEnded || isOldCopy) && bytes.Equal(x.DUID, duid)
 			})
 		}
 	}
@@ -194,7 +195,9 @@ func (v FactsView) CountDeletions(name string) map[string]int {
 			isKept := func(y copies.Fact) bool {
 				return y.IsAnswer && y.Held && y.Server.Source == x.Server.Source && y.IsOfClient(x) && y.Server.Looked > x.Seen+source.OnTheWay
 			}
-			if x.End == copies.Deleted && !x.Held && !x.Renewed && x.Server.SourceName == name && slices.ContainsFunc(all, isKept) {
+			isBack := func(y copies.Fact) bool { return y.Held && y.Server == x.Server && y.IsOfClient(x) } // maybe in an older version
+			isDeleted := x.End == copies.Deleted && !x.Renewed && !slices.ContainsFunc(all, isBack)
+			if isDeleted && x.Server.SourceName == name && slices.ContainsFunc(all, isKept) {
 				counts[x.Server.Agent]++
 			}
 		}
