@@ -56,7 +56,14 @@ func NewFileIndex(report func(*scan.LineError)) *FileIndex {
 }
 
 // Len returns how many addresses have a last line. Call it before EachLastLine.
-func (s *FileIndex) Len() int { return len(s.last.appendPlaces(nil)) }
+func (s *FileIndex) Len() (n int) {
+	for number := range s.last.len {
+		if s.last.at(number).place != 0 {
+			n++
+		}
+	}
+	return n
+}
 
 // SetNow sets the time for CountDoubtful, in seconds since 1970. Call it before Read.
 func (s *FileIndex) SetNow(now int64) { s.since, s.now = 1, now }

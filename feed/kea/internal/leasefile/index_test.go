@@ -48,3 +48,14 @@ func TestLateUpdateOverwritesARunningLease(t *testing.T) {
 		}
 	}
 }
+
+func TestLenCountsWithoutMemory(t *testing.T) {
+	var s FileIndex
+	for p := range place(100) { // the first address has no last line
+		s.last.at(s.last.numberOf([16]byte{byte(p)})).place = p
+	}
+	var n int
+	if allocations := testing.AllocsPerRun(10, func() { n = s.Len() }); n != 99 || allocations > 0 {
+		t.Errorf("%d addresses with %v allocations, want 99 with none", n, allocations)
+	}
+}
