@@ -11,9 +11,11 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/klauspost/compress/s2"
+	"github.com/klauspost/compress/zstd"
 	"pgregory.net/rapid"
 
 	"github.com/leasehold/leasehold/fsm/internal/level"
+	"github.com/leasehold/leasehold/internal/test/errtest"
 	"github.com/leasehold/leasehold/internal/test/rapidtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
@@ -94,6 +96,20 @@ func TestWhatDoesNotBecomeShorterStays(t *testing.T) {
 	})
 }
 
+// unsizedFrame is a frame of Zstandard with n octets of content. Its header has no size and a small window, so only decoding shows how large it is.
+func unsizedFrame(t *testing.T, n int) []byte {
+	var frame bytes.Buffer
+	z, err := zstd.NewWriter(&frame, zstd.WithWindowSize(zstd.MinWindowSize))
+	errtest.Must(t, err)
+	_, err = z.Write(make([]byte, n))
+	errtest.Must(t, errors.Join(err, z.Close()))
+	var h zstd.Header
+	if err := h.Decode(frame.Bytes()); err != nil || h.HasFCS {
+		t.Fatalf("header %+v, %v", h, err)
+	}
+	return frame.Bytes()
+}
+
 func TestDamagedPackedEntry(t *testing.T) {
 	eachPacking(t, func(t *testing.T, pack func(dst, entry []byte) []byte) {
 		packed := pack(nil, leaseEntry(t, 20))
@@ -103,6 +119,12 @@ func TestDamagedPackedEntry(t *testing.T) {
 			"more than can be": pack(nil, append(appendEntryHeader(nil, TypeChanges), make([]byte, maxPayload+1)...)),
 			"all of memory":    binary.AppendUvarint(header, 1<<32-1),
 			"both flags":       slices.Concat(header[:offFlags], []byte{flagS2 | flagZstd}, packed[offFlags+1:]),
+		}
+		if packed[offFlags] == flagZstd {
+			damaged["all of memory"] = append(header, unsizedFrame(t, maxPayload+1)...)
+			if _, err := new(unpacker).open(reseal(append(header, unsizedFrame(t, maxPayload)...))); err != nil {
+				t.Errorf("the largest entry, without its size: %v", err)
+			}
 		}
 		for n := entryHeader; n < len(packed); n++ {
 			damaged[fmt.Sprint("the first ", n, " octets")] = bytes.Clone(packed[:n])
