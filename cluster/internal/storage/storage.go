@@ -32,7 +32,7 @@ const (
 
 const (
 	retainSnapshots = 2
-	minSnapshotLog  = 64 << 20 // octets of log that are worth a snapshot, however small the state is
+	minSnapshotLog  = 32 << 20 // octets of log that are worth a snapshot, however small the state is: about 1.4 million changes
 )
 
 // Storage is an open data directory: what Raft keeps on disk.
@@ -187,7 +187,8 @@ func (s *Storage) beginReplay(snapshot uint64) error {
 }
 
 // SnapshotDue reports whether the log has grown so much since the newest snapshot that it is time for another: by as many octets
-// as that had before its compression, within bounds. So a node replays about as much as it restores, and spends little time on snapshots.
+// as that has, within bounds. A change takes about 24 octets of log, and a lease 27 of a snapshot, both compressed. So a node replays about
+// as many changes as it restores leases. At format level 14, whose snapshots are not compressed, it replays 2.5 times as many.
 func (s *Storage) SnapshotDue(most int64) (bool, error) {
 	grown := s.log.bytes.Load()
 	if s.snapshots.damaged.Load() {
@@ -203,8 +204,7 @@ func (s *Storage) SnapshotDue(most int64) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("list snapshots: %w", err)
 	}
-	const usualCompression = 4
-	return len(metas) == 0 || grown >= usualCompression*metas[0].Size, nil
+	return len(metas) == 0 || grown >= metas[0].Size, nil
 }
 
 // Close closes the log's file. Raft must have been shut down.
