@@ -48,6 +48,7 @@ type admission struct {
 	requestors  map[requestorKey]*requestor
 	turned      map[net.Conn]struct{} // sockets of unknown addresses that are being sent a refusal
 	queue       queue
+	checked     time.Time // when checkSubscribers has last asked the kernel
 }
 
 // admit creates a connection for an accepted socket, or returns the reason for refusing it. If it returns a waiter, the connection must
@@ -122,6 +123,9 @@ func (a *admission) countSubscriber(c *conn) {
 
 // makeRoom closes the TCP connection that has been idle or silent for longest, of one requestor if r is not nil. mu is held.
 func (a *admission) makeRoom(r *requestor, by *rules, patient bool) bool {
+	if r != nil && r.subscribers > 0 {
+		a.checkSubscribers()
+	}
 	for {
 		var longest *conn
 		var since time.Time

@@ -83,6 +83,7 @@ func (c *conn) join() (why string) {
 func (a *admission) unsubscribe(r *requestor) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.checkSubscribers()
 	var longest *conn
 	for c := range a.conns {
 		if (r == nil || c.requestor == r) && c.isSilent() && c.subscribed() && (longest == nil || c.silence.Load() > longest.silence.Load()) {

@@ -64,6 +64,20 @@ func (c *conn) askKernel(patience time.Duration) {
 	}
 }
 
+// checkSubscribers asks the kernel about the subscribers out of turn, because a newcomer needs a place that a dead one may hold. However
+// many come, it does so only once in watchEvery. mu is held.
+func (a *admission) checkSubscribers() {
+	if time.Since(a.checked) < watchEvery {
+		return
+	}
+	a.checked = time.Now()
+	for c := range a.conns {
+		if c.subscriber {
+			c.askKernel(c.patience())
+		}
+	}
+}
+
 // patience is how long the peer of a TCP connection may acknowledge nothing: what a subscriber or a requestor has to read
 // what is sent to it (RFC 7653 6.4, RFC 5460 5.6), and less when the server stops.
 func (c *conn) patience() time.Duration {

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
@@ -43,6 +44,57 @@ func dialFrom(t *testing.T, h *netlab.Host, addr string) net.Conn {
 	errtest.Must(t, err)
 	t.Cleanup(func() { c.Close() })
 	return c
+}
+
+// quietSubscriber returns a subscriber that has acknowledged everything, among so many other connections. asks runs f, and reports whether
+// that has asked the kernel about the subscriber.
+func quietSubscriber(t *testing.T, others int) (c *conn, asks func(f func()) bool) {
+	w := newWritten(t)
+	w.requestor, w.subscriber, w.subscription = &requestor{subscribers: 1}, true, &query{}
+	w.conn.queries = []*query{w.subscription}
+	w.server.admission.conns = map[*conn]struct{}{w.conn: {}}
+	for range others {
+		w.server.admission.conns[&conn{}] = struct{}{}
+	}
+	w.answer()
+	waittest.Until(t, "the answer has arrived", func() bool {
+		w.askKernel(w.patience())
+		return w.delivery.hasAllArrived()
+	})
+	return w.conn, func(f func()) bool {
+		w.silence.Store(1) // the kernel's answer replaces it
+		f()
+		return w.silence.Swap(0) == 0
+	}
+}
+
+func TestQuietSubscribersAreCheckedInTurns(t *testing.T) {
+	c, asks := quietSubscriber(t, 3*quietPerTurn)
+	for turn := 1; turn <= 8; turn++ {
+		if got := asks(c.watch); got != (turn%4 == 0) {
+			t.Errorf("checked in turn %d: %v", turn, got)
+		}
+	}
+	if c.hasWritten.Store(true); !asks(c.watch) {
+		t.Error("not checked after a write")
+	}
+}
+
+func TestNewcomersHaveQuietSubscribersCheckedOutOfTurn(t *testing.T) {
+	for limit, comes := range map[string]func(*admission, *conn){
+		"subscriptions":              func(a *admission, _ *conn) { a.unsubscribe(nil) },
+		"connections of a requestor": func(a *admission, c *conn) { a.makeRoom(c.requestor, c.server.rules.Load(), false) },
+	} {
+		c, asks := quietSubscriber(t, 5000)
+		synctest.Test(t, func(t *testing.T) {
+			for n := range 8 {
+				if got := asks(func() { comes(c.server.admission, c) }); got != (n%4 == 0) {
+					t.Errorf("at the limit of %s, checked for newcomer %d: %v", limit, n, got)
+				}
+				pass(watchEvery / 4)
+			}
+		})
+	}
 }
 
 // TestVanishedRequestors: a requestor that is cut off for good costs its place, buffers and view until BULK_LQ_DATA_TIMEOUT only,
