@@ -186,9 +186,9 @@ func (s *Storage) beginReplay(snapshot uint64) error {
 	return nil
 }
 
-// SnapshotDue reports whether the log has grown so much since the newest snapshot that it is time for another: by as many octets
-// as that has, within bounds. A change takes about 24 octets of log, and a lease 27 of a snapshot, both compressed. So a node replays about
-// as many changes as it restores leases. At format level 14, whose snapshots are not compressed, it replays 2.5 times as many.
+// SnapshotDue reports whether the log has grown so much since the newest snapshot that it is time for another: by twice that
+// snapshot's size, within bounds. A change takes about 24 octets of log, and a lease 27 of a snapshot. So after a kill, a node replays up to
+// about two changes for each lease. More snapshots would shorten that, but wear the disk.
 func (s *Storage) SnapshotDue(most int64) (bool, error) {
 	grown := s.log.bytes.Load()
 	if s.snapshots.damaged.Load() {
@@ -204,7 +204,7 @@ func (s *Storage) SnapshotDue(most int64) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("list snapshots: %w", err)
 	}
-	return len(metas) == 0 || grown >= metas[0].Size, nil
+	return len(metas) == 0 || grown >= 2*metas[0].Size, nil
 }
 
 // Close closes the log's file. Raft must have been shut down.

@@ -58,17 +58,17 @@ func TestReplayCountsAsLogSinceSnapshot(t *testing.T) {
 	}
 }
 
-func TestReplayHasAboutOneChangeForEachLease(t *testing.T) {
+func TestReplayHasAboutTwoChangesForEachLease(t *testing.T) {
 	const perLease, perChange = 27, 24 // octets, as measured with real leases
 	_, tr := raft.NewInmemTransport("")
 	defer tr.Close()
-	for _, leases := range []int64{1_000_000, 1_500_000} { // the snapshot is smaller than minSnapshotLog, and larger
+	for _, leases := range []int64{1_000_000, 1_500_000} {
 		st := openTestStorage(t, t.TempDir())
 		sink, err := st.snapshots.Create(raft.SnapshotVersionMax, 1, 1, raft.Configuration{}, 1, tr)
 		errtest.Must(t, err)
 		_, err = sink.Write(make([]byte, leases*perLease))
 		errtest.Must(t, errors.Join(err, sink.Close()))
-		for changes, want := range map[int64]bool{leases: false, leases * 3 / 2: true} {
+		for changes, want := range map[int64]bool{2 * leases: false, leases * 5 / 2: true} {
 			st.log.bytes.Store(changes * perChange)
 			if due, err := st.SnapshotDue(1 << 40); due != want || err != nil {
 				t.Errorf("snapshot of %d leases due after %d changes: %v, %v", leases, changes, due, err)
