@@ -2,12 +2,15 @@ package daemon
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
+	"math"
 	"os"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
+	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
@@ -25,6 +28,10 @@ func SaveMemory(log *slog.Logger, headroom uint64) (stop func()) {
 	var tuning sync.WaitGroup
 	if os.Getenv("GOGC") == "" {
 		tuning.Go(func() { tuneGC(ctx, headroom) })
+	}
+	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
+		log.Info("the garbage collector keeps memory below a limit", "mib", limit>>20)
+		tuning.Go(func() { correctLimit(ctx, limit) })
 	}
 	return func() {
 		cancel()
@@ -60,4 +67,36 @@ func liveHeap() uint64 {
 	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(s)
 	return s[0].Value.Uint64()
+}
+
+// correctLimit keeps Go's memory limit above limit by what is not resident, until ctx ends. Go counts the returned parts of the store's
+// slabs, and so would collect garbage all the time, far from the limit. It is not enough to do this after each collection: during a
+// snapshot the store fills these parts again within a second, and Go does not notice.
+func correctLimit(ctx context.Context, limit int64) {
+	defer debug.SetMemoryLimit(limit)
+	tick := time.NewTicker(100 * time.Millisecond)
+	defer tick.Stop()
+	for last := int64(0); ; {
+		if mib := notResident() >> 20; mib != last { // each change stops the world
+			debug.SetMemoryLimit(limit + mib<<20)
+			last = mib
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// notResident returns how many octets Go counts toward its limit although they take no memory; 0 if the system does not tell.
+func notResident() int64 {
+	var size, resident, ofFiles int64           // pages
+	statm, _ := os.ReadFile("/proc/self/statm") // if it cannot be read, Sscan fails
+	if _, err := fmt.Sscan(string(statm), &size, &resident, &ofFiles); err != nil {
+		return 0
+	}
+	s := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+	metrics.Read(s)
+	return max(0, int64(s[0].Value.Uint64()-s[1].Value.Uint64())-(resident-ofFiles)*int64(os.Getpagesize()))
 }

@@ -1,0 +1,38 @@
+package daemon
+
+import (
+	"log/slog"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/waittest"
+)
+
+func TestLimitCountsOnlyWhatIsResident(t *testing.T) {
+	const limit, size = 1 << 30, 128 << 20
+	t.Setenv("GOMEMLIMIT", "1GiB") // so the limit of this machine's cgroup is not read
+	t.Setenv("GOGC", "off")
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // the correction must not wait for a collection
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(limit))
+	debug.FreeOSMemory() // of other tests
+	var logged strings.Builder
+	defer SaveMemory(slog.New(slog.NewTextHandler(&logged, nil)), headroom)()
+
+	slabs := make([]byte, size)
+	errtest.Must(t, unix.Madvise(slabs, unix.MADV_DONTNEED))
+	waittest.Until(t, "returned pages do not count", func() bool { return debug.SetMemoryLimit(-1) > limit+size/2 })
+	for i := 0; i < size; i += os.Getpagesize() {
+		slabs[i] = 1
+	}
+	waittest.Until(t, "they count when they are used again", func() bool { return debug.SetMemoryLimit(-1) < limit+size/2 })
+	runtime.KeepAlive(slabs)
+	if got := logged.String(); strings.Count(got, "level=INFO") != 1 || !strings.Contains(got, "mib=1024") {
+		t.Errorf("the log has %q, want the limit once", got)
+	}
+}
