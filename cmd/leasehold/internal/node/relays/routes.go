@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"syscall"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -14,8 +15,11 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// routeChecks is about how many known routes one call of checkRoutes checks again. Each check opens a socket.
-const routeChecks = 64
+// Each check of a route opens a socket. So known routes are checked in turns, spread over a round that grows with their number.
+const (
+	routesPerSecond   = 8
+	longestRouteRound = 2 * time.Minute
+)
 
 // route is what the node knows of its way to a relay.
 type route uint8
@@ -31,17 +35,20 @@ const (
 // without appearing in the query log. An address that never had a route in the main table, as with policy routing, is not marked.
 func (s *Service) checkRoutes(requestors []*adminv1.Requestor) {
 	s.mu.Lock()
-	before, turn := s.routes, s.routeTurn
-	s.routeTurn++
+	before, last, now := s.routes, s.routesChecked, time.Now()
 	s.mu.Unlock()
-	routes, turns := make(map[netip.Addr]route, len(before)), uint64(1+len(requestors)/routeChecks)
+	routes, round := make(map[netip.Addr]route, len(before)), min(longestRouteRound, time.Duration(len(before)/routesPerSecond)*time.Second)
 	for _, r := range requestors {
 		a, err := netip.ParseAddr(r.GetAddress())
 		if err != nil || !r.GetAllowed() || !diagnose.AskedItself(r.GetQueries()) {
 			continue
 		}
+		if state, ok := routes[a]; ok { // an address can have many records
+			r.NoRoute = state == lostRoute
+			continue
+		}
 		state := before[a]
-		switch isDue := state == unchecked || state == lostRoute || xxhash.Sum64String(r.GetAddress())%turns == turn%turns; {
+		switch isDue := state == unchecked || state == lostRoute || hasTurn(r.GetAddress(), round, last, now); {
 		case !isDue:
 		case s.hasRoute(a):
 			state = routed
@@ -54,7 +61,16 @@ func (s *Service) checkRoutes(requestors []*adminv1.Requestor) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.routes = routes
+	s.routes, s.routesChecked = routes, now
+}
+
+// hasTurn reports whether the moment that an address has in each round lies between last and now.
+func hasTurn(address string, round time.Duration, last, now time.Time) bool {
+	if round == 0 {
+		return true
+	}
+	shift := time.Duration(xxhash.Sum64String(address) % uint64(round))
+	return !last.Add(shift).Truncate(round).Equal(now.Add(shift).Truncate(round))
 }
 
 // hasRoute reports whether the kernel has a route to a. It connects a UDP socket, which sends nothing.

@@ -53,12 +53,12 @@ type Service struct {
 	stalls     atomic.Int64  // how many the last report had
 	saveWanted chan struct{} // holds a token when that has changed
 
-	mu        sync.Mutex
-	contacts  map[string]contact // by the member's name
-	roster    *roster
-	routes    map[netip.Addr]route    // the map is replaced, never modified
-	routeTurn uint64                  // how often checkRoutes was called
-	declined  map[netip.Prefix]uint64 // by a link's first prefix; see NoteSources
+	mu            sync.Mutex
+	contacts      map[string]contact // by the member's name
+	roster        *roster
+	routes        map[netip.Addr]route    // the map is replaced, never modified
+	routesChecked time.Time               // when routes was made
+	declined      map[netip.Prefix]uint64 // by a link's first prefix; see NoteSources
 }
 
 // NewService makes the service. It starts nothing.
