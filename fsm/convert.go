@@ -29,8 +29,8 @@ const (
 	oldMaxEpochs = 8 // below serversLevel
 )
 
-// ReadPrologue reads a log entry from below FloorLevel. Each log begins with such entries: settings and ticks, up to the one that raises
-// the level to the floor or above. ends is true for that one. For any other entry the error wraps ErrOld.
+// ReadPrologue reads a log entry from below FloorLevel. Each log begins with such entries: settings and ticks, up to the entry that raises the level
+// to the floor or above. ends is true for that last entry. For an entry outside this prologue, the error wraps ErrOld.
 func ReadPrologue(entry []byte) (ends bool, err error) {
 	e, err := new(unpacker).open(entry)
 	if err != nil {

@@ -43,8 +43,8 @@ func AppendLevel(dst []byte, level uint32) []byte {
 	return binary.AppendUvarint(appendEntryHeader(dst, TypeLevel), uint64(level))
 }
 
-// RaisedAt returns the index of the newest level entry that has replaced the rules of a working cluster; 0 if this process has applied none.
-// A snapshot should follow it, because the next release does not apply the entries before it.
+// RaisedAt returns the index of the newest level entry that has replaced the rules of a working cluster; 0 if this process has applied none. A
+// snapshot should follow that entry, because the next release does not apply earlier entries.
 func (f *FSM) RaisedAt() uint64 { return f.raisedAt.Load() }
 
 func parseLevel(payload []byte) (uint32, error) {

@@ -19,8 +19,8 @@ const (
 
 const maxPayload = MaxEntry - entryHeader
 
-// Packer compresses log entries. A batch of leases shrinks to about a fifth, because relays, clients and times repeat. That saves more than
-// its size on each disk: bbolt writes the last entries again with each new one. A Packer is safe for concurrent use, and should be shared,
+// Packer compresses log entries. A batch of leases shrinks to about a fifth, because relays, clients and times repeat. That saves disk writes
+// several times over, because bbolt writes the last entries again with each new entry. A Packer is safe for concurrent use, and should be shared,
 // because it takes some megabytes. The zero value is ready.
 type Packer struct {
 	once sync.Once
@@ -54,7 +54,7 @@ type unpacker struct {
 	zstd *zstd.Decoder
 }
 
-// unpack returns the payload of an entry with these flags. That of changes is valid until the next call. The error wraps ErrCorrupt.
+// unpack returns the payload of an entry with these flags. The payload of a changes entry is valid until the next call. The error wraps ErrCorrupt.
 func (u *unpacker) unpack(kind Type, flags byte, payload []byte) (_ []byte, err error) {
 	var room []byte
 	if kind == TypeChanges { // the state may keep slices of the other types of entry
@@ -83,7 +83,7 @@ func decodeS2(room, packed []byte) ([]byte, error) {
 }
 
 func (u *unpacker) decodeZstd(room, packed []byte) (_ []byte, err error) {
-	if len(packed) == 0 { // the library takes that for an empty payload
+	if len(packed) == 0 { // the library would accept this as an empty payload
 		return nil, io.ErrUnexpectedEOF
 	}
 	if u.zstd == nil {

@@ -12,7 +12,7 @@ import (
 
 const (
 	zstdLevel  = 15      // the first format level whose snapshots have a compressed store
-	zstdWindow = 1 << 20 // octets. What repeats is in neighbouring records
+	zstdWindow = 1 << 20 // octets. Repetitions are in neighbouring records, so this is enough
 )
 
 // newZstdWriter returns an encoder that uses up to so many processors. It adds no checksum, because blocks and entries have their own.

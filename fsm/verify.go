@@ -42,7 +42,8 @@ func VerifySnapshot(r io.Reader) (SnapshotInfo, error) {
 	return info, nil
 }
 
-// CheckSnapshotLevel reads the header of a snapshot. The error wraps ErrOld if only a conversion reads it, or is one of VerifySnapshot.
+// CheckSnapshotLevel reads the header of a snapshot. The error wraps ErrOld if only a conversion can read the snapshot. Other errors are as in
+// VerifySnapshot.
 func CheckSnapshotLevel(r io.Reader) error {
 	_, h, err := newBlockReader(r)
 	if err == nil && h.level < FloorLevel {

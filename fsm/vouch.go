@@ -7,7 +7,7 @@ import (
 )
 
 // applyVouch applies a list of the IPv4 sources whose agents were up to date: see store.Store.Vouch. The payload is their sorted numbers, each as a
-// varint. Only leaders of format level 9 have proposed it, but it may stand after the entry that raised the level.
+// varint. Only leaders of format level 9 have proposed such entries. But in the log, one may follow the entry that raised the level.
 func (f *FSM) applyVouch(e opened, r *Result) error {
 	c := newCursor(e.payload)
 	var sources []uint16

@@ -43,8 +43,8 @@ type Change struct {
 	Binding Binding
 	Link    *Link
 
-	// ClientID is the value of option 61 of the client that an End names. It may be empty. It tells
-	// two clients of a pair of servers apart if they have one hardware address.
+	// ClientID is the value of option 61 of the client that an End names. It may be empty. In a pair of servers, it distinguishes two clients with
+	// the same hardware address.
 	ClientID []byte
 }
 

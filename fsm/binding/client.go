@@ -15,7 +15,7 @@ type Entry struct {
 	Changed         Time   // cluster time of the last change of this entry (RFC 7653: time of change)
 	Change          uint64 // sequence number of the last change of this entry (see History)
 	Source          uint16 // number of the source that owns the binding
-	Generation      uint8  // with Source, it stands for the agent that has sent the binding
+	Generation      uint8  // with Source, it identifies the agent that has sent the binding
 	IsUnshared      bool   // whether no other server is known to have it, or to have just deleted it
 	Chain           Chain
 	Options         []byte // client options
@@ -111,7 +111,7 @@ type View interface {
 
 	// IsWatched reports whether Unwatched would find nothing for any link.
 	IsWatched(now Time) bool
-	// Unwatched returns an IPv6 source that no agent watches, and that may have leases on the links, or "". Nil stands for all links.
+	// Unwatched returns an IPv6 source that no agent watches, and that may have leases on the links, or "". A nil list means all links.
 	Unwatched(links []LinkID, now Time) string
 
 	// Pinned returns how many octets of old state stay in memory only because of this view.

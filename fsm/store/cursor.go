@@ -137,8 +137,8 @@ func (c *Cursor) lead() bool {
 	return false
 }
 
-// skipUnchanged moves the cursor past its record or page, if that has no change after query.ChangedAfter, and reports whether it did. Otherwise
-// it goes back to the first record of the client, which it may have skipped.
+// skipUnchanged moves the cursor past its record or page, if that has no change after query.ChangedAfter. It reports whether it has moved past
+// anything. If not, it moves the cursor back to the client's first record, which an earlier call may have skipped.
 func (c *Cursor) skipUnchanged() bool {
 	p, after := &c.path, c.query.ChangedAfter
 	if p.Page.Newest() <= after {

@@ -6,8 +6,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
-// SetLevel makes the store apply changes by the rules of a format level from now on. A new store has those of the floor, and so has one
-// that is restored from an older snapshot.
+// SetLevel makes the store apply changes by the rules of a format level from now on. A new store has the rules of the floor. So does a store that is
+// restored from an older snapshot.
 func (s *Store) SetLevel(number uint32) {
 	s.begin(0, 0)
 	defer s.mu.Unlock()
@@ -21,9 +21,9 @@ func (s *Store) ReviewLinks() {
 	s.context.Links.ReviewAgain()
 }
 
-// DoubtEnds lets the ends that were made after a change give way to any report, as those of a sweep do. It reads the whole store, and is for
-// the conversion of an old log. There today's rules may end a lease that the old ones kept, because one server has ended it and another still
-// has it. The resync of that server then brings it back.
+// DoubtEnds marks the ends after the given change as swept, so that any report can undo them. It reads the whole store, and serves the conversion of
+// an old log. In a conversion, today's rules may end a lease that the old rules kept: one server has ended the lease, and a second server still has
+// it. The resync of the second server then brings the lease back.
 func (s *Store) DoubtEnds(after uint64) {
 	s.begin(0, 0)
 	defer s.mu.Unlock()

@@ -17,7 +17,7 @@ func (v *View) facts() rules.FactsView {
 	return rules.FactsView{Table: &v.table, Sources: &v.sources, Withheld: &v.withheld}
 }
 
-// AgentOf returns the agent whose server has an active binding; "" if that is no single agent, or if its server has lost the binding.
+// AgentOf returns the agent whose server has an active binding; "" if the binding belongs to no single agent, or if the server has lost it.
 func (v *View) AgentOf(e *binding.Entry) string {
 	servers := v.sources.Servers()
 	if origin := servers.Of(e.Source, e.Generation); !origin.IsLost {
@@ -42,7 +42,7 @@ func (v *View) Proofs(name string) (status proof.Status, ok bool) {
 	})
 }
 
-// Completeness is Proofs with the single IPv4 leases that get no answer. It may have to read thousands of them.
+// Completeness is like Proofs, but also lists the IPv4 leases that get no answer. It may have to read thousands of leases.
 func (v *View) Completeness(name string) (status proof.Status, ok bool) {
 	status, ok = v.Proofs(name)
 	v.facts().AddToStatus(name, &status)
@@ -53,7 +53,7 @@ func (v *View) Completeness(name string) (status proof.Status, ok bool) {
 func (v *View) IsWatched(now binding.Time) bool { return v.sources.IsWatched(now) }
 
 // Unwatched returns an IPv6 source that expects an agent, that no agent watches, and that may have leases on the links. The view may then lack
-// some. Nil stands for all links, and an empty list for a link that the view does not know. The result is empty if there is no such source.
+// leases. A nil list means all links. An empty list means a link that the view does not know. The result is empty if there is no such source.
 func (v *View) Unwatched(links []binding.LinkID, now binding.Time) string {
 	return v.sources.Unwatched(links, now)
 }

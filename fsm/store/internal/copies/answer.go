@@ -7,15 +7,16 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
-// Answer is the lease of an address. Its facts are of one client, and are often the same. All are nil if the address has no lease.
+// Answer is the lease of an address. Its three fields are facts of one client, and often point to the same fact. All are nil if the address has no
+// lease.
 type Answer struct {
-	Owner   *Fact // its server speaks for the lease
-	Version *Fact // it has the client's last transaction
+	Owner   *Fact // the fact of the server that owns the lease
+	Version *Fact // the fact with the client's last transaction
 	Port    *Fact // nil if no server knows the port
 }
 
-// Derive returns the lease of the address, and sets the Verdict of each fact. It depends on the facts, their servers and the time, and not on
-// the order in which the servers have reported.
+// Derive returns the lease of the address, and sets the Verdict of each fact. The result depends on the facts, their servers and the time. It does
+// not depend on the order in which the servers have reported.
 func (all Facts) Derive(ipv4 bool, now Time) (a Answer) {
 	for i := range all {
 		all[i].Use, all[i].Settled = all.useOf(&all[i], now)
@@ -37,7 +38,8 @@ func (all Facts) Derive(ipv4 bool, now Time) (a Answer) {
 	return a
 }
 
-// isStillThere reports whether a server that counts has the lease x. It may confirm that lease to its client without writing it.
+// isStillThere reports whether the server of x counts, and still holds the lease. That server may confirm the lease to the client without writing
+// it.
 func (all Facts) isStillThere(x *Fact) bool {
 	return x.Held && x.Server.counts() && !all.has(func(y *Fact) bool { return shareDatabase(y, x) && covers(y, x) })
 }
@@ -52,7 +54,7 @@ func (all Facts) UseOfClient(x *Fact) (use Use) {
 	return use
 }
 
-// chooseClient returns a fact of the first client, or nil if all are gone.
+// chooseClient returns a fact of the client that ranks first for the address, or nil if all clients are gone.
 func (all Facts) chooseClient() (first *Fact, best Use) {
 	for i := range all {
 		x := &all[i]
@@ -93,7 +95,7 @@ func (all Facts) chooseLease(client *Fact) (a Answer) {
 	return a
 }
 
-// isNewer reports whether x is a later transaction than y, or the same with a later end.
+// isNewer reports whether x is a later transaction than y, or the same transaction with a later expiry.
 func (x *Fact) isNewer(y *Fact) bool {
 	isOneSource, later := x.Server.Source == y.Server.Source, x.stampAfter(y)
 	mayBeCopy := later == 0 || (isOneSource && max(later, -later) == 1)
@@ -106,7 +108,7 @@ func (x *Fact) isNewer(y *Fact) bool {
 	return x.At > y.At
 }
 
-// speaksBefore reports whether the server of x, and not that of y, owns the lease of their client.
+// speaksBefore reports whether x ranks before y as the owner of the lease. Both are facts of one client.
 func (x *Fact) speaksBefore(y *Fact) bool {
 	switch {
 	case x.Use != y.Use:
@@ -121,7 +123,7 @@ func (x *Fact) speaksBefore(y *Fact) bool {
 	return x.Seen >= y.Seen
 }
 
-// follows reports whether the lease x comes after y: by the order of a server, or else by time.
+// follows reports whether the lease x comes after y. The order in which a server had the leases decides first, and then their times.
 func (all Facts) follows(x, y *Fact) bool {
 	xPassed, yPassed := all.isPassed(x), all.isPassed(y)
 	switch {
@@ -137,7 +139,7 @@ func (all Facts) follows(x, y *Fact) bool {
 	return bytes.Compare(x.Port, y.Port) > 0
 }
 
-// isPassed reports whether some server has had x or a renewal of it, and then a later lease.
+// isPassed reports whether some server has had the lease x or a renewal of x, and has then moved on to another client or port.
 func (all Facts) isPassed(x *Fact) bool {
 	return all.has(func(y *Fact) bool {
 		if !y.Passed || !y.HasLease() || !y.IsOfClient(x) {
@@ -149,8 +151,8 @@ func (all Facts) isPassed(x *Fact) bool {
 	})
 }
 
-// hasMovedWithin reports whether a server has the client of x at another port, with the stamp of x. Its agent may have dropped the renewal x
-// for the move that followed in the same second.
+// hasMovedWithin reports whether the server s has the client of x at another port, with the stamp of x. Then the client has renewed and moved within
+// one second, and the agent may have reported only the move.
 func (all Facts) hasMovedWithin(s *Server, x *Fact) bool {
 	return all.has(func(z *Fact) bool {
 		isElsewhere := x.HasPort && z.HasPort && !z.isAtPortOf(x)
@@ -158,13 +160,13 @@ func (all Facts) hasMovedWithin(s *Server, x *Fact) bool {
 	})
 }
 
-// conflictOf returns how x disagrees with the answer; 0 if it does not. first is a fact of the first client, even if DHCPv4 is silent.
+// conflictOf returns how x disagrees with the answer; 0 if it does not. first is the result of chooseClient. It is set even if DHCPv4 is silent.
 func (all Facts) conflictOf(x, first *Fact, a *Answer, now Time) binding.ConflictKind {
 	if !x.HasLease() || x.Expiry() <= now {
 		return 0
 	}
 	isEndedElsewhere := func(y *Fact) bool { return y.Server.Source != x.Server.Source && covers(y, x) }
-	// A copy that is only outdated waits for its agent, and the end of a working pair for its second report.
+	// An outdated copy is no conflict: its agent has yet to report. An end in a working pair is a conflict only after all agents have looked.
 	isEndInDoubt := x.Use == Maybe && x.End != NoEnd && (!x.WasTogether() || x.Server.allLookedSince(x.Seen))
 	switch {
 	case x.Use == Gone:
@@ -185,7 +187,7 @@ func (all Facts) conflictOf(x, first *Fact, a *Answer, now Time) binding.Conflic
 	return 0
 }
 
-// StandsForConflict reports whether x is the last of the facts that have its client and its conflict. Operators are told of that one.
+// StandsForConflict reports whether x is the last fact with its source, client and kind of conflict. Operators are told only of that fact.
 func (all Facts) StandsForConflict(x *Fact) bool {
 	for i := len(all) - 1; &all[i] != x; i-- {
 		if y := &all[i]; y.Conflict == x.Conflict && y.Server.Source == x.Server.Source && y.IsOfClient(x) {
@@ -195,7 +197,7 @@ func (all Facts) StandsForConflict(x *Fact) bool {
 	return true
 }
 
-// Opponent returns the fact against which x has lost: the answer, or else the newest that contradicts it, or else x itself.
+// Opponent returns the fact against which x has lost. That is the answer, or else the newest fact that contradicts x, or else x itself.
 func (all Facts) Opponent(x *Fact) *Fact {
 	found := x
 	for i := range all {

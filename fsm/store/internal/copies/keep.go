@@ -10,12 +10,13 @@ import (
 const (
 	mostGone  = 16
 	mostFacts = mostGone + 2*record.MaxAgents
-	// MostOctets is the size up to which Append writes the facts.
+	// MostOctets is the largest size of the encoded facts of an address.
 	MostOctets = 56 << 10
 )
 
-// Prune removes the facts that no longer matter. Call it after Derive, with its answer; both are out of date afterwards. It returns when the next
-// fact can be removed, or record.Never. If the address is full, it first removes facts that are gone, and then others. It calls lose for those.
+// Prune removes the facts that no longer matter. It returns when the next fact can be removed, or record.Never. Call it after Derive, with Derive's
+// answer. The answer and the verdicts are out of date afterwards. If the address is full, Prune first removes facts that are gone. If it must remove
+// other facts too, it calls lose for each.
 func (all *Facts) Prune(a Answer, now Time, lose func(*Fact)) (next Time) {
 	next, gone := record.Never, 0
 	for i := len(*all) - 1; i >= 0; i-- { // the newest first
@@ -68,8 +69,8 @@ func (all Facts) fit() bool {
 	return size <= MostOctets || len(new(Codec).Append(nil, all)) <= MostOctets
 }
 
-// keptUntil returns until when x is needed. A lease that is gone still shows a restored copy to be old, and so is kept until it would have run
-// out, at most for a day.
+// keptUntil returns until when x is needed. A lease that is gone still proves that a restored copy is old. So it is kept until it would have run
+// out, but at most for a day.
 func (all Facts) keptUntil(x *Fact, now Time) Time {
 	isCovered := func(y *Fact) bool {
 		return y != x && y.Use == Gone && (y.Held || !y.Settled) && y.HasLease() && covers(x, y) && y.Expiry() > now
@@ -91,7 +92,8 @@ func (all Facts) keptUntil(x *Fact, now Time) Time {
 	return min(x.Expiry(), x.Seen+record.KeepEarlyEndFor)
 }
 
-// IsHistory reports whether x is gone for good, and its server has since had a later lease. An end without a lease still waits for looks.
+// IsHistory reports whether x is gone for good, and its server has since had a later lease. An end without a lease is never history, because it
+// still waits for looks.
 func (x *Fact) IsHistory() bool {
 	isOver := x.Passed || (x.Renewed && x.End != NoEnd)
 	return x.HasLease() && isOver && x.Use == Gone && !x.Held && (x.Settled || x.Renewed)
@@ -104,8 +106,8 @@ type Concern uint8
 const (
 	Withheld    Concern = iota // DHCPv4 must not deny a lease
 	Conflicting                // operators are warned
-	Unsettled                  // a look may change the answer, or a server has deleted the lease of its partner
-	Differing                  // nothing waits, but the servers do not have one version of the lease
+	Unsettled                  // a look may change the answer, or one server has deleted a lease that its partner holds
+	Differing                  // no look is awaited, but the servers have different versions of the lease
 	History                    // the facts only guard against old data. None of them is the answer
 	Concerns                   // how many values there are
 )

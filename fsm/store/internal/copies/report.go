@@ -9,17 +9,17 @@ import (
 type Reporter struct {
 	Server *Server
 	Origin
-	IsListing bool // it sends what the server has, in place of a change that has just happened
+	IsListing bool // true: the session lists what the server has; false: it sends changes as they happen
 }
 
 // Signs is what a reported lease says about the data of its server.
 type Signs struct {
 	Kept   bool // the server still has the client that it had
-	Older  bool // it has an older lease than it had
-	Undone bool // it has a lease again whose end it had reported
+	Older  bool // the server has an older lease than before
+	Undone bool // the server has a lease again after it has reported that lease's end
 }
 
-// own returns a server's present copy, and its latest lease by its own order. They differ if it has gone back.
+// own returns a server's present copy, and the latest lease that this server has had. The two differ if the server's data went back.
 func (all Facts) own(s *Server) (held, latest *Fact) {
 	for i := range all {
 		x := &all[i]
@@ -37,8 +37,8 @@ func (all Facts) own(s *Server) (held, latest *Fact) {
 	return held, latest
 }
 
-// find returns the fact of a server that has the client and port of r. If the server has gone back, it has two: then it prefers the one with
-// the transaction of r, and else the newer.
+// find returns the fact of the server s with the client and port of r. A server whose data went back has two such facts. Then find prefers the fact
+// with the stamp of r, and else the newer fact.
 func (all Facts) find(s *Server, r *Fact) (found *Fact) {
 	for i := range all {
 		x := &all[i]
@@ -55,7 +55,8 @@ func (all Facts) find(s *Server, r *Fact) (found *Fact) {
 	return found
 }
 
-// InferStamp gives a lease that has no stamp that of the client's stored transaction, if their times are close, and else a new one.
+// InferStamp gives r a stamp if it has none. If a stored transaction of the client is close in time, r gets that transaction's stamp. Otherwise the
+// stamp is made from the time of r.
 func (all Facts) InferStamp(r *Fact) {
 	if r.Stamp != 0 {
 		return
@@ -88,8 +89,8 @@ func (by *Reporter) date(r, latest *Fact, now Time) Time {
 	return 0
 }
 
-// isLater reports whether r follows the latest lease of its server. Otherwise the server has gone back, or repeats itself. same is the server's
-// fact of that client and port, or nil.
+// isLater reports whether r comes after the latest lease of its server. If not, the server's data went back, or the report is a repetition. The
+// argument same is the server's fact with the client and port of r, or nil.
 func (by *Reporter) isLater(r, same, latest *Fact, ipv4 bool) bool {
 	switch {
 	case latest == nil:
@@ -162,7 +163,7 @@ func (x *Fact) pass(r *Fact, now Time) {
 	x.Passed = true
 }
 
-// repeat takes the report r of the transaction that x has.
+// repeat updates x from the report r. Both describe the same transaction.
 func (x *Fact) repeat(by *Reporter, r *Fact, isLater bool, now Time) {
 	hasSameLifetimes := r.Valid == x.Valid && r.Preferred == x.Preferred
 	runsLonger := r.LastTransaction > x.LastTransaction+2*record.AgeSlack && !by.LacksAge(r.LastTransaction, now) // the first reading was by a clock that was ahead
@@ -172,13 +173,13 @@ func (x *Fact) repeat(by *Reporter, r *Fact, isLater bool, now Time) {
 	}
 	x.Passed = x.Passed && !isLater
 	isHistory := by.IsListing && by.Server.Runs
-	mayHaveReturned := x.End == Released && !x.Passed && x.EndAt < x.At+1000 // within the second of its stamp
+	mayHaveReturned := x.End == Released && !x.Passed && x.EndAt < x.At+1000 // released in the second of the stamp
 	if x.isInferred() || mayHaveReturned || (isLater && !isHistory) {
 		x.End = NoEnd
 	}
 }
 
-// renew takes the report r of another transaction of the client of x, at its port.
+// renew updates x from the report r. Both have the same client and port, but r is another transaction.
 func (x *Fact) renew(by *Reporter, r *Fact, isLater bool) {
 	hasTrueStamp := distance(Time(r.Stamp)*1000, r.LastTransaction) < record.AgeSlack
 	if by.Server.HasPartner && (r.At < x.At || !hasTrueStamp) { // only a transaction that is surely newer shortens a lease
@@ -201,8 +202,9 @@ func (x *Fact) end(how End, reason binding.State, at, now Time) {
 	x.Held, x.End, x.Reason, x.EndAt, x.Seen = false, how, reason, max(x.EndAt, at), now
 }
 
-// Leave notes that a server no longer has its copy held, although no end was reported. by names the resync that shows this. If the server has
-// other data since, it may only have lost the copy: unless its agent was away, and can have missed a release.
+// Leave notes that a server no longer holds the copy "held", although no end was reported. by names the resync that shows this. The client's facts
+// at that server end, with one exception: the server's memory has changed while its agent ran. Then the copy is only lost, because the agent cannot
+// have missed a release.
 func (all Facts) Leave(held *Fact, by Origin, how End, reason binding.State, now Time) {
 	held.Held, held.Unseen = false, held.Session != by.Session
 	if held.Memory != by.Memory && !held.Unseen {
@@ -217,14 +219,15 @@ func (all Facts) Leave(held *Fact, by Origin, how End, reason binding.State, now
 	}
 }
 
-// EndReplaced ends a lease that its server lacks, because its client has got another. That counts as an expiry: a later report undoes it.
+// EndReplaced ends a lease that its server lacks, because the client has got another lease. The end counts as an expiry, so a later report undoes
+// it.
 func (x *Fact) EndReplaced(now Time) {
 	if x.End < Deleted {
 		x.end(Deleted, binding.Expired, x.At, now)
 	}
 }
 
-// TakeBack withdraws what Leave has assumed of x, if a resync has since shown that its server's data went back.
+// TakeBack undoes what Leave has assumed about x, if a later resync has shown that the server's data went back.
 func (x *Fact) TakeBack() {
 	isOfFormerData := x.Memory != x.Server.Memory && x.At < x.Server.WentBack
 	if x.Unseen && x.End <= Overwritten && isOfFormerData {
@@ -232,8 +235,8 @@ func (x *Fact) TakeBack() {
 	}
 }
 
-// NoteEnd records that a server has ended a lease for the reason in r, at the time r.EndAt. r names the client; without a DUID it means the
-// server's present copy.
+// NoteEnd records that a server has ended a lease for the reason in r, at the time r.EndAt. r names the client. If r has no DUID, the end applies to
+// the server's present copy.
 func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 	held, _ := all.own(by.Server)
 	r.Server, r.End, r.Seen, r.Origin = by.Server, by.kindOf(r.Reason), now, Origin{Memory: by.Memory, Session: by.Session}
@@ -241,7 +244,7 @@ func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 		if held == nil {
 			return
 		}
-		if r.Reason == binding.Declined && held.mayBeAtPartner() && !held.WasTogether() { // it may be that of the partner's client
+		if r.Reason == binding.Declined && held.mayBeAtPartner() && !held.WasTogether() { // the partner's client may have declined
 			held.end(max(held.End, Overwritten), binding.Declined, held.At, now)
 			return
 		}
@@ -251,7 +254,7 @@ func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 	isOfHeld := held != nil && held.IsOfClient(r)
 	switch {
 	case held == nil || isOfHeld || !held.mayBeAtPartner():
-	case by.IsListing: // it may be history
+	case by.IsListing: // a listed end may be old
 		held.Shadowed = held.Shadowed || r.EndAt-record.AgeSlack > held.At
 	default:
 		held.end(max(held.End, Overwritten), binding.Reassigned, held.At, now)
@@ -286,7 +289,7 @@ func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 	}
 }
 
-// kindOf returns what a reported end says about the client. A program that is no agent speaks for all servers.
+// kindOf returns what a reported end says about the client. A deletion by a program that is no agent applies to all servers, like a release.
 func (by *Reporter) kindOf(reason binding.State) End {
 	if reason == binding.Expired || (reason == binding.Deleted && by.Server.Runs) {
 		return Deleted

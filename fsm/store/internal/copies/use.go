@@ -8,15 +8,16 @@ import (
 // Use says whether a client may still use a lease.
 type Use uint8
 
-// The values of Use. A client has the highest of its facts.
+// The values of Use. The Use of a client is the highest Use among its facts.
 const (
 	Gone   Use = iota
-	RanOut     // no server can have renewed it. It is the answer only until the store ends it
+	RanOut     // expired, and no server can have renewed the lease. It can be the answer only until the store ends it
 	Maybe
 	InUse
 )
 
-// useOf applies the rows of DESIGN.md to x. The first that matches decides. isSettled says that no later news about servers can change Gone.
+// useOf applies the table "Who may use the address" of DESIGN.md to x. The first row that matches decides. isSettled is true if x stays Gone,
+// whatever is later learned about the servers.
 func (all Facts) useOf(x *Fact, now Time) (use Use, isSettled bool) {
 	if !x.HasLease() || x.Settled || (x.Renewed && !x.Held) {
 		return Gone, x.Settled
@@ -51,7 +52,7 @@ func (all Facts) useOf(x *Fact, now Time) (use Use, isSettled bool) {
 	return use, false
 }
 
-// covers reports whether y has an end that covers the lease x. An end is of a client: it also covers the renewals that its agent never saw.
+// covers reports whether y has an end that covers the lease x. An end applies to a client, so it also covers renewals that the agent never saw.
 func covers(y, x *Fact) bool {
 	switch {
 	case y.End == NoEnd:
@@ -64,7 +65,7 @@ func covers(y, x *Fact) bool {
 		return x.At <= y.EndAt || (y.Stamp != 0 && x.Stamp == y.Stamp)
 	case x.IsCopyOf(y):
 		return true
-	case x.Server.Source != y.Server.Source || x.stampAfter(y) < 0: // the stamps of two sources are by two clocks
+	case x.Server.Source != y.Server.Source || x.stampAfter(y) < 0: // two sources make their stamps by different clocks
 		return x.At <= y.EndAt
 	}
 	return x.At < y.EndAt-rounding && Time(x.stampAfter(y))*1000 < y.EndAt-y.At-rounding
@@ -84,7 +85,8 @@ func needsNoPartner(y, x *Fact) bool {
 	return outdates(y, x) || (shareDatabase(y, x) && !y.isInferred())
 }
 
-// isOwnDecline reports whether the decline y is of its server's client. A partner that has had this client has given the address to no other.
+// isOwnDecline reports whether y is a decline, and surely comes from the client of y. That is so if the partner has had the same client: then the
+// partner has given the address to no other client.
 func (all Facts) isOwnDecline(y *Fact) bool {
 	return y.Reason == binding.Declined && all.has(func(z *Fact) bool { return z.Server != y.Server && z.HasLease() && z.IsOfClient(y) })
 }
@@ -94,8 +96,8 @@ func shareDatabase(y, x *Fact) bool {
 	return y.Server != x.Server && y.Server.Database != 0 && y.Server.Database == x.Server.Database && y.Memory == x.Memory
 }
 
-// outdates reports whether the end y comes from another server, and that of x cannot confirm its copy. It is in maintenance, or no agent
-// watches it, or it lacks the copy.
+// outdates reports whether the end y comes from another server, and the server of x cannot confirm its own copy. A server cannot confirm a copy if
+// it is in maintenance, has no agent, or lacks the copy.
 func outdates(y, x *Fact) bool {
 	switch {
 	case y.Server == x.Server:
@@ -119,20 +121,21 @@ func hasOvertaken(y, x *Fact) bool {
 // WasTogether reports whether no agent has seen the pair apart since the transaction x.
 func (x *Fact) WasTogether() bool { return x.Server.Apart <= x.At }
 
-// mayBeAtPartner reports whether a partner may have another lease in place of x, and may overwrite x with that.
+// mayBeAtPartner reports whether a partner may hold another lease of the address, and may overwrite x with that lease.
 func (x *Fact) mayBeAtPartner() bool {
 	wasInDoubt := !x.Server.Runs && x.Use == Maybe // before its agent was renamed or retired
 	return x.Server.HasPartner || wasInDoubt || (x.Server.IsOnlyWitness && !x.WasTogether())
 }
 
-// wasAlone reports whether the server has granted and ended the lease x without contact to its partner, and had none for a
-// further time.
+// wasAlone reports whether the server has granted and ended the lease x without contact to its partner. The server must also have stayed without
+// contact for the time "further" after the end.
 func (x *Fact) wasAlone(further Time) bool {
 	s := x.Server
 	return x.HasLease() && s.AloneFrom != 0 && s.AloneFrom < x.At && x.Seen+further < s.AloneTo
 }
 
-// isConfirmed reports whether a second server has ended x too, or an agent has only missed its release (row 4).
+// isConfirmed reports whether the end y of the lease x is confirmed (row 4). Either a second server has ended x too, or an agent has only missed the
+// release.
 func (all Facts) isConfirmed(y, x *Fact) bool {
 	if y.End == Overwritten && y.Unseen && x.WasTogether() {
 		return true
@@ -140,8 +143,8 @@ func (all Facts) isConfirmed(y, x *Fact) bool {
 	return all.has(func(z *Fact) bool { return z.Server != y.Server && covers(z, x) })
 }
 
-// isTrueDeletion reports whether the deletion y was meant for the client of x, and no partner has its lease (row 5). Kea passes a release on, and
-// its partner then deletes whichever lease of the address it has.
+// isTrueDeletion reports whether the deletion y was meant for the client of x, and no partner has that client's lease (row 5). A deletion can hit
+// the wrong client: Kea passes a release on, and the partner then deletes any lease that it has at the address.
 func (all Facts) isTrueDeletion(y, x *Fact, now Time) bool {
 	isRival := func(z *Fact) bool { // a client of that time, whom the server of y has never had
 		overlaps := z.HasLease() && z.Expiry() > now && z.At < y.Seen && (z.End == NoEnd || z.Held || z.Seen > x.At)

@@ -29,7 +29,7 @@ type Derived struct {
 	further [record.MaxAgents * record.FurtherOctets]byte
 }
 
-// reviewAfterLook is how many unsettled addresses one log entry with looks derives again.
+// reviewAfterLook is how many unsettled addresses are derived again for one log entry with looks.
 const reviewAfterLook = 1024
 
 // ApplyLease applies a report that a client has a lease.
@@ -78,7 +78,7 @@ func (r *Derived) ApplyLease(by *source.Reporter, b *binding.Binding, hint table
 	if e.IPv4() && !report.HasPort {
 		r.recallPort(&report)
 	}
-	if reporter.IsListing && by.Resync != nil && by.Resync.All { // it replaces all that came before it
+	if reporter.IsListing && by.Resync != nil && by.Resync.All { // this resync replaces all earlier reports
 		at.facts.Remove(func(x *copies.Fact) bool { return x.Server.Source == by.Number && by.OverridesFact(x) })
 	}
 	r.adopt(by, reporter.Server)
@@ -108,8 +108,8 @@ func (r *Derived) recallPort(report *copies.Fact) {
 	}
 }
 
-// addIfNew is the shortcut for an address that the store does not know. It returns false, and changes nothing, if that is not certain. That may
-// depend on the layout of a node's pages, so it must give exactly what the long way gives.
+// addIfNew is the shortcut for an address that the store does not know. If the address may be known, it changes nothing and returns false. Nodes may
+// differ in whether they use the shortcut, because their pages differ. So it must store exactly what the normal path stores.
 func (r *Derived) addIfNew(by *source.Reporter, reporter *copies.Reporter, hint table.Hint, place uint64, duid []byte, e *record.Entry) bool {
 	var slot table.Slot
 	stamp := e.Stamp
@@ -129,7 +129,7 @@ func (r *Derived) addIfNew(by *source.Reporter, reporter *copies.Reporter, hint 
 	return true
 }
 
-// adopt gives the reporter's server the leases of its source for which no agent speaks: nobody else would ever end them.
+// adopt gives the reporter's server those facts of its source that belong to no running agent. Nobody else would ever end these leases.
 func (r *Derived) adopt(by *source.Reporter, server *copies.Server) {
 	all := &r.at.facts
 	for i := range *all {
@@ -160,7 +160,7 @@ func (r *Derived) noteRepeated(by *source.Reporter, report *copies.Fact, e *reco
 		old := entryOf(&at.address, earlier)
 		old.Change = at.Entry.Change
 		by.NoteRepeated(&old, e)
-		by.NoteFound(&at.Entry, e) // its partner may have lost it
+		by.NoteFound(&at.Entry, e) // the server's partner may have lost the lease
 	}
 }
 
@@ -188,13 +188,13 @@ func (r *Derived) EndReported(by *source.Reporter, c *binding.Change) Outcome {
 	return Ignored
 }
 
-// mayMeanStored reports whether an end without a client means the stored lease, which its server has never reported.
+// mayMeanStored reports whether an end without a client applies to the stored lease. It is called if the reporter's server holds no copy.
 func (r *Derived) mayMeanStored(by *copies.Reporter) bool {
 	e := &r.at.Entry
 	return by.Server.Apart <= e.LastTransaction && (!e.IPv4() || e.Source == by.Server.Source)
 }
 
-// Expire removes the facts that have run out with the stored lease. Another server's may last longer.
+// Expire removes the facts that have run out with the stored lease. Another server's copy may last longer.
 func (r *Derived) Expire(key record.EntryKey) bool {
 	at := r.loadKey(key)
 	if at == nil {
@@ -208,12 +208,12 @@ func (r *Derived) Expire(key record.EntryKey) bool {
 	return at.hasEnded
 }
 
-// MarkReplaced marks a lease that ends if the running resync lacks it.
+// MarkReplaced marks a lease, so that it ends if the running resync lacks it.
 func (r *Derived) MarkReplaced(key record.EntryKey) {
 	r.changeLease(nil, key, func(x *copies.Fact) { x.Replaced = x.Replaced || x.IsAnswer })
 }
 
-// EndReplaced ends a lease at the servers that lack it, because its client has got another.
+// EndReplaced ends a lease at the servers that lack it, because the client has got another lease.
 func (r *Derived) EndReplaced(by *source.Reporter, key record.EntryKey) {
 	r.changeLease(by, key, func(x *copies.Fact) {
 		if !x.Held && x.Server.Source == by.Number {
@@ -237,7 +237,7 @@ func (r *Derived) changeLease(by *source.Reporter, key record.EntryKey, change f
 	r.store()
 }
 
-// SettleDue lets a lease run on that level 14 has only presumed. Its agent's next resync decides.
+// SettleDue keeps a lease that level 14 has only presumed to be at a server. The agent's next resync decides whether the lease ends.
 func (r *Derived) SettleDue(key record.EntryKey, old *record.Entry) (isSettled, hasEnded bool) {
 	if old.Reprieve() != record.Presumed {
 		return false, false
@@ -261,7 +261,7 @@ func (r *Derived) Tidy(limit int) (more bool) {
 	}
 }
 
-// reviewUnsettled derives the answers again that looks may have changed. If there are many, each call continues the last one.
+// reviewUnsettled derives again those answers that looks may have changed. If there are many, each call continues where the last call stopped.
 func (r *Derived) reviewUnsettled() {
 	for n := 0; n < reviewAfterLook && r.Table.NextFacts(&r.Review, copies.Differing); n++ {
 		r.load(&r.Review.Address)
@@ -269,8 +269,8 @@ func (r *Derived) reviewUnsettled() {
 	}
 }
 
-// TakeOver is called once, when the log reaches format level 15. Leases are read as facts when they are next touched. The contests become facts
-// at once, and the resyncs bring the leases that level 14 has not kept.
+// TakeOver is called once, when the log reaches format level 15. The contests become facts at once. A lease becomes facts when it is next touched.
+// New resyncs bring the leases that level 14 has not kept.
 func (r *Derived) TakeOver() {
 	r.servers.Reset()
 	for _, contest := range r.Sources.TakeContests(&r.servers) {

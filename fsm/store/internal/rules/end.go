@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 )
 
-// A Decision says when a lease ends by a report or a sweep. This file says when it ends by the clock, and stores all ends.
+// A Decision says when a lease ends by a report or a sweep. This file says when a lease ends by the clock. It also stores the ends of both kinds.
 
 // EndMoved stores an end for the lease's former link or relays, so that those relays learn of the move. The caller stores the lease again.
 func (r *Rules) EndMoved(place uint64, duid []byte, old *record.Entry) {
@@ -68,7 +68,7 @@ func (r *Rules) StoreEnd(by *source.Reporter, place uint64, duid []byte, old, en
 	r.emitEnd(by, place, duid, old, end.State)
 	end.Change = r.Table.NextChange(place, r.Clock)
 	end.EndReprieve()
-	if !end.Moved() && old.Expiry() > r.Clock { // a subscriber that comes back may still have its route
+	if !end.Moved() && old.Expiry() > r.Clock { // a returning subscriber may still have the lease's route
 		end.Until = record.ClampTime(min(old.Expiry(), r.Clock+record.KeepEarlyEndFor))
 	}
 	end.KeptForRelays = !end.Moved() && len(end.Chain) > 0

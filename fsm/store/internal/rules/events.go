@@ -70,8 +70,8 @@ func (r *Rules) EmitSettled(duid []byte, e *record.Entry) {
 	}
 }
 
-// EmitDeleted emits an Unseen event for a lease that one server has deleted, and that stays because another server has a claim (heir). A sweep
-// passes nil for "by". In that case there is no event if the other server's agent has looked recently.
+// EmitDeleted emits an Unseen event for a lease that one server has deleted, and that stays because another server has the claim heir. A sweep
+// passes nil for "by". Then there is no event if the other server's agent has looked recently.
 func (r *Rules) EmitDeleted(by *source.Reporter, duid []byte, e *record.Entry, heir *record.Claim) {
 	if a := r.Sources.RunningAgent(heir.Source, heir.Generation); by != nil || a == nil || a.SeenUntil() < r.Clock-leaseevent.Exactness {
 		r.emitUnseen(leaseevent.Deleted, duid, e, cmp.Or(r.Sources.EndUnseenSince(by, e, binding.Deleted), r.Clock), e.Expiry())

@@ -10,9 +10,9 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
 
-// This file brings the table's lease to the answer: it renews, moves, ends or begins it, and tells the readers of events.
+// This file makes the lease in the table match the derived answer. It renews, moves, ends or begins the lease, and emits the events.
 
-// renew stores the lease e, whose client has the stored one. It reports whether that is a change for relays.
+// renew replaces the stored lease by e, which has the same client. It reports whether relays see a change.
 func (r *Derived) renew(e *record.Entry) (isChanged bool) {
 	at, old := &r.at, &r.at.Entry
 	if !at.hasHandle {
@@ -54,17 +54,17 @@ func (r *Derived) renew(e *record.Entry) (isChanged bool) {
 	return true
 }
 
-// mayHaveOtherLink reports whether the reported lease is the stored one, and belongs on another link since the links have changed.
+// mayHaveOtherLink reports whether the report repeats the stored lease, but now leads to another link. That happens after the links have changed.
 func (r *Derived) mayHaveOtherLink() bool {
 	at := &r.at
 	if at.report == nil || at.reportedPlace == at.Place || at.report.Server.Source != at.Entry.Source || !at.isOfStoredClient(at.report) {
 		return false
 	}
-	isOwnChain := at.report.HasPort || len(at.report.Chain) == 0 // the reported place is not that of inherited relays
+	isOwnChain := at.report.HasPort || len(at.report.Chain) == 0 // reportedPlace was chosen without inherited relays
 	return isOwnChain && bytes.Equal(at.report.Chain, at.Entry.Chain) && bytes.Equal(at.report.LinkName, at.Entry.LinkName)
 }
 
-// noteSentAgain stores who has the lease e, which is no change for relays.
+// noteSentAgain records which servers have the lease e. Relays see no change.
 func (r *Derived) noteSentAgain(e *record.Entry) {
 	at, old := &r.at, &r.at.Entry
 	hasSameOwner := old.Generation == e.Generation && old.Replaced == e.Replaced && old.Preferred == e.Preferred
@@ -87,7 +87,7 @@ func (r *Derived) noteSentAgain(e *record.Entry) {
 	})
 }
 
-// notePassed counts a lease that stays, although the sweep of its former owner lacks it.
+// notePassed counts a lease that passes to another source or agent during a sweep, and so does not end.
 func (r *Derived) notePassed(e *record.Entry) {
 	old := &r.at.Entry
 	switch src := r.Sources.At(old.Source); {
@@ -99,7 +99,7 @@ func (r *Derived) notePassed(e *record.Entry) {
 	}
 }
 
-// emitDeletion tells readers of events that one server has just deleted the lease old, which stays as e.
+// emitDeletion emits an event if one server has just deleted the lease, and another server keeps it. old is the stored version, and e the new one.
 func (r *Derived) emitDeletion(old, e *record.Entry) {
 	if r.Events == nil || !e.Replaced || old.Replaced {
 		return
@@ -132,7 +132,7 @@ func (r *Derived) reasonOfEnd(hasSuccessor bool) binding.State {
 	return binding.Swept
 }
 
-// replaceLease ends the stored lease, if there is one, and then begins the lease e, if there is a client.
+// replaceLease ends the stored lease, if there is one. Then it begins the lease e, unless duid is empty.
 func (r *Derived) replaceLease(reason binding.State, duid []byte, e *record.Entry) {
 	at := &r.at
 	by, next, former, wasActive := at.by, e.Clone(), at.Stored, at.isActive
@@ -174,7 +174,7 @@ func (r *Derived) endLease(stored *table.Stored, reason binding.State) {
 	}
 	end := *old
 	end.State, end.Source, end.Generation = reason, at.by.Number, at.by.Generation
-	end.LastTransaction = max(record.ClampTime(at.end.Binding.LastTransaction), old.LastTransaction) // a router takes an older end for that of another copy
+	end.LastTransaction = max(record.ClampTime(at.end.Binding.LastTransaction), old.LastTransaction) // to a router, an older end means another copy
 	end.SetEnder(at.by.Session)
 	r.StoreEnd(at.by, stored.Place, stored.DUID, old, &end)
 }

@@ -15,7 +15,7 @@ import (
 // site is the address that is being changed.
 type site struct {
 	address record.Address
-	facts   copies.Facts // those of a plain lease point into the table, like Entry if hasHandle
+	facts   copies.Facts // a plain lease's facts point into the table. So does Entry if hasHandle
 
 	table.Stored // the active lease, or else the newest end
 	isFound      bool
@@ -23,11 +23,11 @@ type site struct {
 	handle       table.Handle
 	hasHandle    bool
 
-	stored  []byte // a copy of its stored facts; nil if it has none
+	stored  []byte // a copy of the address's stored facts; nil if there are none
 	concern copies.Concern
 	due     binding.Time
 	buffer  []byte
-	counted []generation // the generations that these facts count in
+	counted []generation // the generations whose counters include the stored facts
 
 	// The cause of the change.
 	by            *source.Reporter
@@ -117,14 +117,14 @@ func (r *Derived) loadFacts() {
 	case at.isActive:
 		r.expandLease()
 	case at.isFound && at.Entry.Until > r.Clock && at.Entry.State == binding.Released:
-		x := r.factOf(r.servers.Named(at.Entry.Source, nil), at.DUID, &at.Entry) // level 14 kept no other fact of it
+		x := r.factOf(r.servers.Named(at.Entry.Source, nil), at.DUID, &at.Entry) // level 14 kept only this end
 		x.End, x.Reason, x.EndAt, x.Seen, x.Preferred = copies.Released, binding.Released, x.At, record.ChangeTime(at.Entry.Change), 0
 		at.facts = append(at.facts, x)
 	}
 	at.facts.Remove(r.judgeAbsence)
 }
 
-// appendCounted appends the generations of the facts that no claim stands for. They must not be reused either.
+// appendCounted appends the generations of the facts that are not stored as claims. Like the generations of claims, they must not be reused.
 func appendCounted(dst []generation, all copies.Facts) []generation {
 	for i := range all {
 		if x := &all[i]; x.IsListed && !x.IsClaim {
@@ -148,7 +148,8 @@ func (r *Derived) factOf(server *copies.Server, duid []byte, e *record.Entry) co
 	return x
 }
 
-// tellsClientIDs reports whether a source has several servers. If they are split, they can give one address to two clients with one MAC address.
+// tellsClientIDs reports whether the facts of a source need client-ids, because it has several servers. In a split, these servers can give one
+// address to two clients with the same MAC address.
 func (r *Derived) tellsClientIDs(number uint16) bool { return r.Sources.At(number).HasSeveralAgents() }
 
 // entryOf is the inverse of factOf.
@@ -157,7 +158,8 @@ func entryOf(a *record.Address, x *copies.Fact) record.Entry {
 		Valid: x.Valid, Stamp: x.Stamp, LastTransaction: x.LastTransaction, Chain: x.Chain, LinkName: x.LinkName, Options: x.Options}
 }
 
-// expandLease makes the facts for which a plain lease stands: one for its owner, and one for each claim. isPlain is the inverse.
+// expandLease turns a plain lease into facts: one fact for the owner, and one for each claim. A lease is plain if its facts need not be stored: see
+// isPlain.
 func (r *Derived) expandLease() {
 	at, e := &r.at, &r.at.Entry
 	origin := r.servers.Of(e.Source, e.Generation)
@@ -186,7 +188,7 @@ func (r *Derived) expandClaims(first int) {
 	at, own := &r.at, r.at.Entry.OwnerClaim()
 	for claim := range at.Entry.OtherClaims.All {
 		origin := r.servers.Of(claim.Source, claim.Generation)
-		if origin.Server == at.facts[first].Server && origin.Server.Agent != "" { // level 14 marks an inherited lease so
+		if origin.Server == at.facts[first].Server && origin.Server.Agent != "" { // level 14's mark of an inherited lease
 			continue
 		}
 		at.facts = append(at.facts, at.facts[first])
@@ -195,7 +197,7 @@ func (r *Derived) expandClaims(first int) {
 		if claim.Source != own.Source {
 			x.LinkName = claim.LinkName
 		}
-		if later > 0 { // of level 14: an older version that lasts longer
+		if later > 0 { // a claim from level 14: an older version that lasts longer
 			x.Valid = uint32(min(int64(x.Valid)+later, int64(binding.Infinity)))
 		} else {
 			x.Stamp, x.At = x.Stamp+uint32(later), x.At+binding.Time(later)*1000
@@ -207,7 +209,7 @@ func (r *Derived) expandClaims(first int) {
 	}
 }
 
-// judgeAbsence applies to a fact what the last resync of its server has shown, or what an operator has said. It returns true if the fact goes.
+// judgeAbsence updates the fact x from its server's last resync, and from an operator's requests. It returns true if x must be removed.
 func (r *Derived) judgeAbsence(x *copies.Fact) (isRemoved bool) {
 	src := r.Sources.At(x.Server.Source)
 	if x.IsListed && x.Server.Agent == "" { // its agent may have another name now
@@ -259,7 +261,7 @@ func (r *Derived) isListedByAnother(x *copies.Fact) bool {
 	})
 }
 
-// leave ends the copy x, which the resync of a server with this memory lacks.
+// leave ends the copy x, because a resync lacks it. memory is the Memory of that resync.
 func (r *Derived) leave(x *copies.Fact, memory uint32, how copies.End) {
 	newest, _ := r.servers.NewestOrigin(x.Server)
 	r.at.facts.Leave(x, copies.Origin{Memory: memory, Session: newest.Session}, how, binding.Swept, r.Clock)

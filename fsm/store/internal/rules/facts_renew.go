@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
 
-// Nearly all reports renew or repeat a plain lease. This shortcut stores them without making facts. It must give what the long way gives:
+// Nearly all reports renew or repeat a plain lease. This shortcut stores them without making facts. It must give the same result as the normal path:
 // package histories compares the two.
 
 // renewPlain applies the report e to the lease at h, and reports whether it has done so.
@@ -36,8 +36,8 @@ func (r *Derived) renewPlain(by *source.Reporter, reporter *copies.Reporter, h *
 	return Changed, true
 }
 
-// findOwnCopy reports whether the reporter's server has the plain lease old, and e follows its copy by stamp and by age. It then gives e the
-// claim of the partner, and tells the source what e repeats.
+// findOwnCopy reports whether the reporter's server has a copy of the plain lease old, and e follows that copy by stamp and by age. If so, it adds
+// the partner's claim to e, and tells the source which lease e repeats.
 func (r *Derived) findOwnCopy(by *source.Reporter, reporter *copies.Reporter, old, e *record.Entry) bool {
 	later := int64(int32(e.Stamp - old.Stamp))
 	isInOrder := later >= 0 && IsNear(e.LastTransaction, old.LastTransaction+binding.Time(later)*1000, 1000)

@@ -77,7 +77,8 @@ func (r *Derived) derive() copies.Answer {
 	return answer
 }
 
-// hasMovedOn reports whether the client of x has since got another lease in its place, on the same link and from any source.
+// hasMovedOn reports whether the client of x has since got another lease in place of x. The new lease must be on the same link, and may come from
+// any source.
 func (r *Derived) hasMovedOn(x *copies.Fact) (has bool) {
 	const most = 64 // entries: a client may have thousands
 	a, read := &r.at.address, 0
@@ -90,7 +91,7 @@ func (r *Derived) hasMovedOn(x *copies.Fact) (has bool) {
 	defer r.Links.Release(home)
 	r.Table.EachRecord(x.DUID, old.Kind, func(place uint64, rec record.Record) bool {
 		for e := range rec.All {
-			if e.Kind() != old.Kind { // whether it gets records of other kinds depends on how they are split
+			if e.Kind() != old.Kind { // whether other kinds come here depends on how the records are split
 				continue
 			}
 			if read++; has || read > most {
@@ -105,12 +106,12 @@ func (r *Derived) hasMovedOn(x *copies.Fact) (has bool) {
 	return has
 }
 
-// buildLease sets e to the lease that relays get. Its claims are the other servers that have not ended it.
+// buildLease sets e to the lease that relays get. e gets a claim for each other server that has not ended the lease.
 func (r *Derived) buildLease(e *record.Entry, a *copies.Answer) {
 	at, owner := &r.at, a.Owner
 	*e = entryOf(&at.address, a.Version)
 	e.Source, e.Generation, e.LinkName, e.Replaced, owner.IsClaim = owner.Server.Source, owner.Generation, owner.LinkName, owner.Replaced, owner.IsListed
-	if !owner.IsListed || owner.End != copies.NoEnd { // no resync may end it
+	if !owner.IsListed || owner.End != copies.NoEnd { // no resync may end this lease
 		e.Generation, owner.IsClaim = r.Sources.At(e.Source).SharedGeneration(), false
 		r.servers.ForgetOrigins()
 	}
@@ -123,7 +124,7 @@ func (r *Derived) buildLease(e *record.Entry, a *copies.Answer) {
 	}
 	own := e.OwnerClaim()
 	e.OtherClaims = record.Claim{Further: r.further[:0]}
-	for i := range at.facts { // of a server that has gone back, the lost version comes first
+	for i := range at.facts { // if a server's data went back, its lost version comes first
 		x := &at.facts[i]
 		if !x.IsListed || x.Use == copies.Gone || x.End != copies.NoEnd || !x.IsOfClient(owner) || r.hasClaim(x.Server, owner) {
 			continue
@@ -169,8 +170,8 @@ func (r *Derived) setPort(e *record.Entry, a *copies.Answer) {
 	}
 }
 
-// keepTimes gives e the time of the stored lease old if it is only another reading of its transaction. With isMonotone it also does so if e is
-// earlier, because a router ignores a lease that is older than its own. e then still ends when it did.
+// keepTimes gives e the transaction time of the stored lease old, if both are readings of the same transaction. With isMonotone it also does so if e
+// is earlier than old, because a router ignores a lease that is older than its own. In that case the expiry of e stays the same.
 func keepTimes(e, old *record.Entry, isMonotone bool) {
 	isSame := e.Stamp == old.Stamp && e.Valid == old.Valid
 	switch later := e.LastTransaction - old.LastTransaction; {
@@ -187,7 +188,8 @@ func keepTimes(e, old *record.Entry, isMonotone bool) {
 	}
 }
 
-// isVersionOf reports whether a claim can stand for x: it is the transaction of e, or an earlier one with the same lifetime.
+// isVersionOf reports whether x can be stored as a claim in e. For that, x must be the transaction of e, or an earlier transaction with the same
+// lifetime.
 func isVersionOf(x *copies.Fact, e *record.Entry) bool {
 	later := binding.Time(int32(x.Stamp-e.Stamp)) * 1000
 	if x.Stamp == e.Stamp || e.Valid == binding.Infinity {
@@ -196,10 +198,10 @@ func isVersionOf(x *copies.Fact, e *record.Entry) bool {
 	return later < 0 && IsNear(binding.Time(x.Valid)*1000, binding.Time(e.Valid)*1000, record.ExpiryRounding) && IsNear(x.At, e.LastTransaction+later, record.AgeSlack)
 }
 
-// isPlain reports whether the lease e and its claims stand for all facts that are not history: see expandLease.
+// isPlain reports whether expandLease can rebuild all facts, except history, from the lease e and its claims. Then these facts need not be stored.
 func (r *Derived) isPlain(a *copies.Answer, e *record.Entry) bool {
 	isOwnersPort := func(x copies.Fact) bool { return x.Server == a.Owner.Server && bytes.Equal(x.Port, a.Port.Port) }
-	if e.IPv4() && a.Port != nil && !slices.ContainsFunc(r.at.facts, isOwnersPort) { // the lease cannot say that a partner has reported it
+	if e.IPv4() && a.Port != nil && !slices.ContainsFunc(r.at.facts, isOwnersPort) { // e cannot record that the port is from a partner
 		return false
 	}
 	for i := range r.at.facts {
@@ -211,7 +213,7 @@ func (r *Derived) isPlain(a *copies.Answer, e *record.Entry) bool {
 		if x.End != copies.NoEnd || x.Passed || x.Shadowed || !isAtPort || !x.IsOfClient(a.Owner) {
 			return false
 		}
-		if x.Renewed && !x.Held { // it only keeps the port
+		if x.Renewed && !x.Held { // this fact only keeps the port
 			continue
 		}
 		if !x.IsClaim || !isVersionOf(x, e) || !IsNear(x.At, x.LastTransaction, record.AgeSlack) || (x.Replaced && x != a.Owner) {
@@ -224,7 +226,7 @@ func (r *Derived) isPlain(a *copies.Answer, e *record.Entry) bool {
 	return true
 }
 
-// isDeletedAtOne reports whether a server has deleted the lease since its owner has reported it. The client may then have released it.
+// isDeletedAtOne reports whether some server has deleted the lease after the owner's last report. The client may then have released the lease.
 func (r *Derived) isDeletedAtOne(a *copies.Answer) bool {
 	for i := range r.at.facts {
 		x := &r.at.facts[i]

@@ -33,7 +33,7 @@ type Totals [binding.EndedKind + 1]atomic.Uint64
 
 func (t *Totals) add(kind binding.ConflictKind) { t[kind].Add(1) }
 
-// Continue makes t, the totals of a restored store, take over those of old.
+// Continue copies the totals of old into t, which belongs to a restored store.
 func (t *Totals) Continue(old *Totals) {
 	for kind := range t {
 		t[kind].Store(old[kind].Load())
@@ -54,14 +54,14 @@ type FactsView struct {
 	Withheld *Decoded
 }
 
-// Decoded has the facts of one concern in one state. They are decoded at their first use, because each query for a client may need them.
+// Decoded caches the facts of one concern in one state, because each query for a client may need them. They are decoded at their first use.
 type Decoded struct {
 	once      sync.Once
 	addresses []record.Address
 	facts     []copies.Facts
 }
 
-// eachWithheld is each for copies.Withheld.
+// eachWithheld is like the method each, for the concern copies.Withheld. It decodes the facts only once.
 func (v FactsView) eachWithheld(f func(a *record.Address, all copies.Facts) bool) {
 	d := v.Withheld
 	d.once.Do(func() {
@@ -74,7 +74,8 @@ func (v FactsView) eachWithheld(f func(a *record.Address, all copies.Facts) bool
 	}
 }
 
-// each calls f with the facts of the addresses that have a concern, until f returns false. It returns how many it has left out beyond mostRead.
+// each calls f with the facts of each address that has the concern, until f returns false. It reads at most mostRead addresses, and returns how many
+// more there are.
 func (v FactsView) each(concern copies.Concern, f func(a *record.Address, all copies.Facts) bool) (leftOut uint64) {
 	count := v.Table.Sums.Facts[concern]
 	if count == 0 {
@@ -91,7 +92,8 @@ func (v FactsView) each(concern copies.Concern, f func(a *record.Address, all co
 	return count - min(count, mostRead)
 }
 
-// withholds reports whether x forbids the answer "no lease". A copy of an ended lease does not if an operator has declared its server down.
+// withholds reports whether x forbids the answer "no lease". A copy of an ended lease forbids nothing if an operator has declared the copy's server
+// down.
 func withholds(x *copies.Fact, s *proof.Set, now binding.Time) bool {
 	declaresDown := func(l proof.Look) bool { return l.Partner == proof.Down && l.Agent != x.Server.Agent }
 	return x.Withheld && x.Expiry() > now && (x.Use != copies.Gone || !slices.ContainsFunc(s.Looks[x.Server.SourceName], declaresDown))
@@ -116,7 +118,7 @@ func (v FactsView) DoubtOfAddress(s *proof.Set, a netip.Addr, now binding.Time) 
 	return proof.Doubt{}
 }
 
-// DoubtOfClients is DoubtOfAddress for all leases that match. If there are too many to read, any may match.
+// DoubtOfClients is DoubtOfAddress for all leases that match. If there are too many leases to read, it assumes that one matches.
 func (v FactsView) DoubtOfClients(s *proof.Set, matches func(duid []byte, e *binding.Entry) bool, now binding.Time) (doubt proof.Doubt) {
 	count := v.Table.Sums.Facts[copies.Withheld]
 	if count == 0 {
@@ -145,7 +147,7 @@ func (v FactsView) DoubtOfClients(s *proof.Set, matches func(duid []byte, e *bin
 	return doubt
 }
 
-// WasEnded reports whether some server has ended a client's lease of an address, and has not had it since.
+// WasEnded reports whether some server has ended a client's lease of an address, and has not held that lease again.
 func (v FactsView) WasEnded(k binding.Key, duid []byte) bool {
 	servers := v.Sources.Servers()
 	for concern := range copies.History {

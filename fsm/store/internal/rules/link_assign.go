@@ -52,7 +52,7 @@ func (r *Rules) findAnchor(number uint16, duid []byte) (id binding.LinkID) {
 	return id
 }
 
-// MovePrefixesWithAddress moves the client's unrelayed prefixes to their anchor, after its lease e has begun, changed or ended.
+// MovePrefixesWithAddress moves the client's unrelayed prefixes to their anchor. Call it after the client's lease e has begun, changed or ended.
 func (r *Rules) MovePrefixesWithAddress(duid []byte, e *record.Entry) {
 	if e.Delegated() || len(e.Chain) > 0 || e.IPv4() {
 		return // e is no anchor

@@ -13,8 +13,8 @@ import (
 // is overdue, for at most the grace time. Readers see that from Entry.GraceUntil at once. A tick also marks the entry, for two reasons: it
 // must not be found due again and again, and subscribers need a change, because their copy of the lease runs out.
 
-// RecheckAfter is the time, in milliseconds, between two checks of a lease that is overdue although its source is complete. That happens if its
-// agent could not send it, if its server has lost it, or if another source with a claim is not complete yet.
+// RecheckAfter is the time, in milliseconds, between two checks of a lease that is overdue although its source is complete. That happens if the
+// agent could not send the lease, if the server has lost the lease, or if another source with a claim is not complete yet.
 const RecheckAfter = 30_000
 
 // isOverdue reports whether a lease that has run out must be kept.
@@ -114,7 +114,7 @@ func (r *Rules) isDueEarlier(src *source.Source, e *record.Entry) bool {
 }
 
 // ClientHasLeft reports whether the client has moved from the source of the claim x to the source that owns the lease e. That is assumed if the
-// client renewed e after the last look at x's source, and x is from a different transaction.
+// client renewed e after the last look at x's source, and if x is from a different transaction.
 func (r *Rules) ClientHasLeft(x *record.Claim, e *record.Entry) bool {
 	otherTransaction := max(x.Expiry()-e.Expiry(), e.Expiry()-x.Expiry()) > record.ExpiryRounding
 	return x.Source != e.Source && e.LastTransaction > r.Sources.At(x.Source).ProvenUntil() && otherTransaction

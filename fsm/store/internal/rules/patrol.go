@@ -18,7 +18,7 @@ import (
 
 const (
 	// extendAhead is how many milliseconds before its expiry a lease may be extended. ExtendFrom limits this to a third of the lifetime, because
-	// clients normally renew when half of it has passed.
+	// clients normally renew after half of the lifetime.
 	extendAhead = 300_000
 	// patrolRate is the average number of entries that the patrol reads in a millisecond of cluster time. With ten million entries, a round takes
 	// about half of extendAhead.

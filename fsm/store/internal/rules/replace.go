@@ -6,11 +6,11 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 )
 
-// ReplaceMissing ends a client's missing leases when it gets the new lease e for the same identity association. They get the state Expired, so that
-// a late report can bring them back: the transaction that granted e may also have renewed them.
+// ReplaceMissing ends a client's missing leases when the client gets the new lease e for the same identity association. They get the state Expired,
+// so that a late report can bring them back: the transaction that granted e may also have renewed them.
 //
 // Only the end of a resync shows which leases are missing. Until then, older leases are only marked as replaced. A new report of such a lease clears
-// the mark. The sweep ends those that are still marked, and are missing.
+// the mark. The sweep ends the missing leases that are still marked.
 func (r *Rules) ReplaceMissing(by *source.Reporter, home binding.LinkID, duid []byte, e *record.Entry) {
 	if e.IAID == 0 { // a feeder that knows no IAIDs sends 0, so e may be of another identity association
 		return

@@ -27,23 +27,23 @@ func New(leases *table.Table, sources *source.Set) *Rules {
 	return r
 }
 
-// Decision says which lease an address has, if reports differ. There are two only while level 14 is the floor.
+// Decision says which lease an address has, if reports differ. It has two implementations only while level 14 is the floor.
 type Decision interface {
 	ApplyLease(by *source.Reporter, b *binding.Binding, hint table.Hint) Outcome
 	EndReported(by *source.Reporter, c *binding.Change) Outcome
 	// Sweep continues the sweep of a source, and returns how much of limit it has used.
 	Sweep(src *source.Source, limit int, c *Counts) int
-	// Tidy does at most limit steps of the work that time brings, and reports whether more is due.
+	// Tidy does at most limit steps of the work that is due by the clock, and reports whether more is due.
 	Tidy(limit int) (more bool)
 
-	// SettleDue may end or keep a lease that is due. Otherwise it is taken for run out.
+	// SettleDue may end or keep a lease that is due. If it does neither, the lease counts as run out.
 	SettleDue(key record.EntryKey, old *record.Entry) (isSettled, hasEnded bool)
-	// IsDeleted reports whether a lease that was only presumed to be at a server must end.
+	// IsDeleted reports whether a presumed lease must end. The store keeps such a lease only because a server may still have it.
 	IsDeleted(e *record.Entry) bool
 	// Expire is called for a lease that has run out, and is not overdue. It reports whether the lease has ended.
 	Expire(key record.EntryKey) bool
 
-	// MarkReplaced and EndReplaced say that a lease's client has another: see ReplaceMissing.
+	// MarkReplaced and EndReplaced say that a lease's client has got another lease: see ReplaceMissing.
 	MarkReplaced(key record.EntryKey)
 	EndReplaced(by *source.Reporter, key record.EntryKey)
 }
@@ -55,7 +55,7 @@ func (r *Rules) decision() Decision {
 	return r.Level14
 }
 
-// SweepShare is how many entries a walk may read for each one that a tick may change.
+// SweepShare is how many entries a walk may read for each entry that a tick may change.
 const SweepShare = 16
 
 // Counts holds the results of one write to the store.

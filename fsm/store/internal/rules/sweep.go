@@ -8,7 +8,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
 
-// After a resync, and at an operator's request, ticks walk over the leases of a source. source.Source.StateAfterSweep says which of them it lacks.
+// After a resync, and at an operator's request, ticks walk over the leases of a source. source.Source.StateAfterSweep says which of these leases the
+// source now lacks.
 
 // Sweep continues the sweep of a source: first over the leases, and then over the facts. Loading an address applies what the resync has shown.
 func (r *Derived) Sweep(src *source.Source, limit int, c *Counts) (used int) {

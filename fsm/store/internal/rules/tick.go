@@ -34,7 +34,7 @@ func (r *Rules) Tick(limit int) (c Counts, more bool) {
 	}
 	r.removeLinks(min(limit*reviewShare, source.RetireLimit))
 	r.relinked = false
-	r.Review(min(limit, reviewLimit)) // only the review moves leases, so it has a budget that sweeps cannot use up
+	r.Review(min(limit, reviewLimit)) // only the review moves leases, so it has its own budget, which sweeps cannot use up
 	return c, r.decision().Tidy(left) || r.hasWork(horizon)
 }
 

@@ -7,8 +7,8 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// An agent has the name of its server if that has one, and otherwise that of its host. This file follows an agent
-// that gets another name, so that the store does not wait for the old one.
+// An agent is named after its DHCP server, or after its host if the server has no name. This file recognizes an agent whose name has changed, so
+// that the store does not wait for the old name.
 
 // greetAgent records the agent that begins a resync, and finds out whether it had another name before. host is ResyncBegin.Host.
 func (s *Set) greetAgent(src *Source, name, host string) {
@@ -72,8 +72,8 @@ func (s *Set) renameAgent(src *Source, old Agent, name string) {
 	s.contests.removeIf(func(x contest) bool { return x.source == src.Number && x.agent == old.Agent })
 }
 
-// mayReplace notes that a new agent may be a known one (old) under another name, for example in a new container. A named
-// server of a pair is left out, because greetAgent finds its new name by its host.
+// mayReplace notes that a new agent may be the known agent old under another name, for example in a new container. It skips a named server of a
+// pair, because greetAgent recognizes such a server by its host.
 func (c *completeness) mayReplace(agent, old string) {
 	a, b := c.agent(agent), c.agent(old)
 	isNew := a != nil && a.Complete == 0
@@ -104,9 +104,9 @@ func (s *Set) replaceAgents(src *Source, r *proof.Record) {
 	}
 }
 
-// dropUnnamed forgets an agent that has no name and has never looked, when one with a name looks. A resync has no name if it is from
-// below format level 6. The looks of that agent come under its real name. DHCPv4 has
-// no such resyncs, and its negative answers must wait for every agent.
+// dropUnnamed forgets an agent that has no name and has never looked, as soon as a named agent looks. The unnamed agent comes from a resync below
+// format level 6, and now looks under its real name. IPv4 sources are skipped: they have no such resyncs, and their negative answers must wait for
+// every agent.
 func (s *Set) dropUnnamed(src *Source, r *proof.Record) {
 	if a := src.Proof.agent(""); a != nil && a.Complete == 0 && r.Agent != "" && src.Family != binding.IPv4 {
 		src.Proof.remove("")

@@ -27,8 +27,8 @@ func (src *Source) singleAgentOf(gen uint8) string {
 	return ""
 }
 
-// RunningAgent returns the agent that has sent a generation of a source. It returns nil for other
-// kinds of feeder, because they might never withdraw a claim.
+// RunningAgent returns the agent that has sent a generation of a source. It returns nil for other kinds of feeder, because such feeders might never
+// withdraw a claim.
 func (s *Set) RunningAgent(source uint16, gen uint8) *Agent {
 	return s.At(source).runningAgent(gen)
 }

@@ -7,7 +7,7 @@ import (
 
 // Snapshots of old formats lack some parts. This file derives them from the rest.
 
-// InferResyncs stands in for ParseResyncs below format level 6. A running resync is cancelled. A running sweep ends all that was not listed.
+// InferResyncs replaces ParseResyncs below format level 6. A running resync is cancelled. A running sweep ends all that was not listed.
 func (s *Set) InferResyncs() {
 	for _, src := range s.All {
 		src.Resyncing = false
@@ -21,8 +21,8 @@ func (s *Set) InferResyncs() {
 	}
 }
 
-// InferCompleteness stands in for ParseCompleteness below format level 10. It knows only the agent that made the newest resync: the
-// other names may be those of machines that are gone. An agent that still runs becomes known by its first proof.
+// InferCompleteness replaces ParseCompleteness below format level 10. It knows only the agent that made the newest resync: the other names may be
+// those of machines that are gone. An agent that still runs becomes known by its first proof.
 func (s *Set) InferCompleteness() {
 	for _, src := range s.All {
 		c, forgotten := &src.Proof, !s.HasFamily(src) && src.Trust.Vouched == 0 && !src.Resyncing

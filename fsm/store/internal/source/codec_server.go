@@ -12,7 +12,7 @@ import (
 //	agents        each, by name: apart until 8, went back at 8, memory 4, flags 1: 1 has kept a lease, 2 has listed an older one
 //	forgets   1   how many; then each: time 8, flags 1: 1 missing; agent as text
 
-// AppendServers appends what only the facts need to a snapshot.
+// AppendServers appends the servers' part of a snapshot, in the form above. Only the rules for facts need this data.
 func (v *View) AppendServers(b []byte) []byte {
 	for i := range v.sources {
 		src := &v.sources[i]

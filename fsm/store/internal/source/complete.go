@@ -10,9 +10,8 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// Each source is known to be complete up to a time: each of its agents began a look at its server at that time or
-// later, and everything that these looks found is applied. This file keeps that time. Package rules uses it to end leases, and judge.go decides
-// about negative answers.
+// Each source is known to be complete up to some time. That means that each agent began a look at that time or later, and that everything these
+// looks found is applied. This file keeps that time. Package rules uses it to end leases, and judge.go decides about negative answers.
 
 // The lowest 16 bits of an epoch show the kind of feeder. The values are copied from proto/ingest/v1, which this package must not import.
 func isAgentEpoch(epoch uint64) bool { return uint16(epoch) == 0xfffe }
@@ -55,14 +54,14 @@ type Agent struct {
 	witnessOf   uint64       // a look at the data with this Memory ends the doubt: see callWitnesses
 	dataSince   binding.Time // since when its IPv4 resyncs have had their present Memory; 0 if unknown
 	wentBack    bool         // whether its newest resync has left older versions for its partner's to judge
-	unwrittenIn uint64       // the epoch of the session that has found its server's lease file unwritten: see noteUnwritten
+	unwrittenIn uint64       // the epoch of the session that found the lease file unwritten: see noteUnwritten
 
 	// From format level 15 on:
-	apartUntil     binding.Time // its last look at its server without a partner
+	apartUntil     binding.Time // the last look that found the server without its partner
 	wentBackAt     binding.Time // see noteWentBack
 	memory         uint32       // of its newest finished resync
-	hasKept        bool         // whether its open resync has listed a client that its server had
-	hasListedOlder bool         // whether it has listed older data than its server had
+	hasKept        bool         // whether the open resync has listed a client that the server had before
+	hasListedOlder bool         // whether the open resync has listed older data than the server had before
 }
 
 // informed reports whether, at the last look, the agent's server was receiving its partners' leases or had been told that they are down.

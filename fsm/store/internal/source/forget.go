@@ -58,7 +58,7 @@ type pendingForget struct {
 	agent   string
 }
 
-// forgetFacts makes the sweep remove the doubts that no generation leads to.
+// forgetFacts makes the sweep also remove the facts in doubt that it cannot find by their generation.
 func (s *Set) forgetFacts(src *Source, missing bool, agent string) {
 	if s.Level.Facts {
 		others := slices.DeleteFunc(slices.Clone(src.forgets), func(f pendingForget) bool { return f.missing == missing && f.agent == agent })

@@ -336,7 +336,8 @@ type FormerContest struct {
 	copies.Fact
 }
 
-// TakeContests removes all contests, and returns those that still run. A contest has no stamp and no lifetime, so they are made up.
+// TakeContests removes all contests, and returns those that have not run out, as facts. A contest has no stamp and no lifetime, so TakeContests
+// makes both up.
 func (s *Set) TakeContests(servers *Servers) (all []FormerContest) {
 	for _, x := range s.contests.list {
 		if x.until <= s.Clock {

@@ -11,9 +11,9 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// A look finds only what the server has. If a DHCPv4 server lost data while no agent read it, clients may use leases that neither the server
-// nor the cluster has. The source is then in doubt for its longest lease time. If a DHCPv6 server did, clients may have renewed the missing
-// leases, which are then overdue for one lifetime. This file finds such a loss.
+// A look finds only what the server has. If a DHCPv4 server lost data while no agent read it, clients may use leases that neither the server nor the
+// cluster has. The source is then in doubt for its longest lease time. If a DHCPv6 server lost data, clients may have renewed the missing leases.
+// These leases are then overdue for one lifetime. This file finds such a loss.
 
 // suspicion tells the sweep to look for evidence that the server has lost data. Evidence is a missing lease that is at least as new as every
 // lease that the resync repeated unchanged. An older lease may simply have been released.
@@ -305,7 +305,7 @@ func (s *Set) NoteKept(src *Source, rec record.Record, e record.Packed) {
 	}
 }
 
-// isOutsidePools reports whether the source has pools in the subnet of the IPv4 lease e, and none of them has its address.
+// isOutsidePools reports whether the source has pools in the subnet of the IPv4 lease e, and e is outside all of these pools.
 func (s *Set) isOutsidePools(src *Source, e record.Packed) bool {
 	octets, links := e.Octets(), s.Links.Snapshot()
 	address, hasPools := netip.AddrFrom4([4]byte(octets[:4])), false

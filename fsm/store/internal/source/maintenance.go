@@ -105,7 +105,7 @@ func (s *Set) noteContact(src *Source, r *proof.Record) bool {
 	c := &src.Proof
 	regains := c.regainsContact(r.Agent, r.Partner)
 	certain := *r
-	// Cluster time may run a tenth fast, and then an old contact seems ever later.
+	// Cluster time may run 10 % fast. Then the time of an old contact seems later in each report.
 	certain.Contact -= max(s.Clock-r.Contact-MarkAfter, 0) / 10 // a new one counts in full, or a quick return would be missed
 	for _, a := range c.agents {
 		mayHideNewer := len(c.agents) > 2 && s.Clock >= a.maintenance.Add(VouchFor) // a server with several partners reports its oldest contact

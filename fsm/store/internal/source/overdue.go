@@ -16,7 +16,7 @@ import (
 // The limits of the grace time.
 const (
 	MaxGrace     = 365 * 24 * time.Hour // the longest limited one
-	EndlessGrace = 100 * MaxGrace       // stands for no limit: the default
+	EndlessGrace = 100 * MaxGrace       // means no limit; this is the default
 	formerGrace  = 24 * time.Hour       // the default below format level 15
 )
 
@@ -106,8 +106,8 @@ func (s *Set) noteCut(src *Source, r *proof.Record) {
 	}
 }
 
-// KeepsLostUntil returns when a lease runs out if its client renewed it just before the server lost its data. That concerns missing leases, and
-// all whose last known transaction is older than the loss. It returns 0 for any other lease.
+// KeepsLostUntil returns when a lease would run out if its client had renewed it just before the server lost its data. This applies to missing
+// leases, and to leases whose last known transaction is older than the loss. For any other lease it returns 0.
 func (src *Source) KeepsLostUntil(gen uint8, transaction binding.Time, valid uint32) binding.Time {
 	if src.Proof.lostAt == 0 || (!src.Lacks(gen) && transaction >= src.Proof.lostAt) {
 		return 0
@@ -134,7 +134,7 @@ func (s *Set) SetGrace(grace time.Duration) {
 	}
 }
 
-// LiftGrace makes the grace time endless, unless an operator has set another than the former default.
+// LiftGrace makes the grace time endless if it still has the former default value. Any other value is an operator's choice, and stays.
 func (s *Set) LiftGrace() {
 	if s.Grace == binding.Time(formerGrace.Milliseconds()) {
 		s.SetGrace(EndlessGrace)

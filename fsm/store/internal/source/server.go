@@ -32,10 +32,10 @@ func (v *View) find(number uint16) *Source {
 	return v.At(number)
 }
 
-// Servers describes each server once, until Reset. Its results are valid until then.
+// Servers is a cache with one description of each server. Its results are valid until Reset.
 type Servers struct {
 	sources sourceList
-	known   []*copies.Server // those beyond its length are for reuse
+	known   []*copies.Server // the elements beyond the slice's length are for reuse
 	origins []Origin
 }
 
@@ -43,11 +43,11 @@ type Servers struct {
 type Origin struct {
 	Server *copies.Server
 	copies.Origin
-	IsLost   bool // a later resync lacks them, and the server may have lost them
-	IsUnseen bool // it lacks them, but nothing says that its data went back
+	IsLost   bool // a later resync lacks these leases, and the server may have lost them
+	IsUnseen bool // like IsLost, but nothing says that the server's data went back
 }
 
-// Servers returns the servers of the sources. Call Reset after each change of these.
+// Servers returns the servers of the sources. Call Reset after each change of a source.
 func (s *Set) Servers() Servers { return Servers{sources: s} }
 
 // Servers returns the servers of the view.
@@ -132,14 +132,14 @@ func (c *Servers) Of(number uint16, gen uint8) Origin {
 	return o
 }
 
-// memory returns the Memory of a resync in 32 bits. Without one, each session has its own.
+// memory returns the Memory of a resync in 32 bits. If the resync has no Memory, the epoch of its session is used.
 func (x *resync) memory() uint32 { return sessionOf(cmp.Or(x.Memory, x.Epoch)) }
 
-// Reporter describes the session by.
+// Reporter describes the session "by" for package copies.
 func (c *Servers) Reporter(by *Reporter) copies.Reporter {
 	o := c.Of(by.Number, by.Generation)
 	r := copies.Reporter{Server: o.Server, Origin: o.Origin, IsListing: by.IsStillListing()}
-	if r.Session = by.Session; by.awaitsResync { // it may be any server's, with any data
+	if r.Session = by.Session; by.awaitsResync { // the session's server and data are not known yet
 		r.Memory = by.Session
 	}
 	return r
@@ -169,8 +169,8 @@ func (by *Reporter) NoteSigns(agent string, signs copies.Signs) {
 	}
 }
 
-// noteWentBack decides at the end of the resync st whether its server's data went back. If not, a lease that is missing after an absence of the
-// agent was most likely released. Call it after setSweepRules.
+// noteWentBack decides, at the end of the resync st, whether the server's data went back. If the data did not go back, a lease that disappeared
+// while the agent was away was most likely released. Call noteWentBack after setSweepRules.
 func (s *Set) noteWentBack(src *Source, st *resync, end ResyncEnd) {
 	if src.Proof.agent(st.Agent) == nil {
 		return
@@ -186,8 +186,8 @@ func (s *Set) noteWentBack(src *Source, st *resync, end ResyncEnd) {
 	a.memory, a.hasKept, a.hasListedOlder = st.memory(), false, false
 }
 
-// NoteUndoneLease checks whether the IPv4 lease e shows a restore: a returning agent lists it, and has reported its end before. isAtPartner says
-// that another server has kept a copy.
+// NoteUndoneLease checks whether the IPv4 lease e shows a restore. The sign is that a restarted agent lists e, although it has reported the end of e
+// before. isAtPartner says that another server has kept a copy.
 func (s *Set) NoteUndoneLease(by *Reporter, e *record.Entry, isAtPartner bool) {
 	st := by.Resync
 	if e.IPv4() && st != nil && st.Open && by.hasRestarted(st) && e.Expiry() > s.Clock && !isAtPartner && !s.mayHaveUnknownCopy(by.Source, e) {
@@ -195,7 +195,7 @@ func (s *Set) NoteUndoneLease(by *Reporter, e *record.Entry, isAtPartner bool) {
 	}
 }
 
-// DoubtUntil puts an IPv4 source in doubt, because the store has no room for leases that run until then.
+// DoubtUntil puts an IPv4 source in doubt until the given time, but at most for a day. The store had no room for a lease that runs so long.
 func (s *Set) DoubtUntil(src *Source, until binding.Time) {
 	src.Trust.LostUntil = max(src.Trust.LostUntil, min(until, s.Clock+record.KeepEarlyEndFor))
 	s.makeDoubtFirm(src)

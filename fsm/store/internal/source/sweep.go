@@ -126,17 +126,17 @@ func (src *Source) Relabels(r record.Record, e record.Packed) bool {
 // Merges reports whether the sweep under way moves the leases of a generation to the shared one.
 func (src *Source) Merges(gen uint8) bool { return src.sweepRules != nil && src.sweepRules[gen].merge }
 
-// Removes reports whether the sweep under way removes a fact of this source, because an operator or a complete list has said so.
+// Removes reports whether the running sweep removes the fact x of this source. An operator or a complete list can demand that.
 func (src *Source) Removes(x *copies.Fact) bool {
 	if x.IsListed && src.IsForgotten(x.Generation) {
 		return true
 	}
-	if x.Use == copies.Gone && !x.Held { // it only ends other copies
+	if x.Use == copies.Gone && !x.Held { // this fact only serves to end other copies
 		return false
 	}
-	isInDoubt := !x.Held || (x.Conflict != 0 && !x.Server.Runs) // no report will settle it
+	isInDoubt := !x.Held || (x.Conflict != 0 && !x.Server.Runs) // no report will settle this fact
 	return slices.ContainsFunc(src.forgets, func(f pendingForget) bool {
-		isOfAgent := f.agent == "" || f.agent == x.Server.Agent || (x.Server.Agent == "" && src.Proof.agent(f.agent) == nil) // it is forgotten already
+		isOfAgent := f.agent == "" || f.agent == x.Server.Agent || (x.Server.Agent == "" && src.Proof.agent(f.agent) == nil) // or that agent is forgotten
 		return x.Seen <= f.at && isOfAgent && (isInDoubt || (!f.missing && !x.IsListed))
 	})
 }

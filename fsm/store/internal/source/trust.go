@@ -14,7 +14,7 @@ const VouchFor = 5 * time.Second
 
 // trust holds the facts that decide whether the cluster has all leases of an IPv4 source.
 type trust struct {
-	Vouched   binding.Time // VouchFor after the last proof; 0 if there was none; never if a command made the resync, and no agent is expected
+	Vouched   binding.Time // VouchFor after the last proof, or 0 without a proof. Never, if a command made the resync and no agent is expected
 	LostUntil binding.Time // until when leases may be valid that the server has lost, and the cluster never had
 	firmUntil binding.Time // the part of LostUntil that restored data does not end
 	lossFound binding.Time // during a doubt: when the resync began that has raised it

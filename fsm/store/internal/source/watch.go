@@ -15,7 +15,7 @@ import (
 // watchedUntil returns when the watch of the source ends, unless an agent goes on.
 func (c *completeness) watchedUntil() binding.Time { return c.watchedAt.Add(VouchFor) }
 
-// BeginWatches gives the agents the time for their first word.
+// BeginWatches counts each IPv6 source that expects an agent as watched now. So the agents have time to send their first message.
 func (s *Set) BeginWatches() {
 	for _, src := range s.All {
 		if src.Family != binding.IPv4 && src.Proof.expected() {
@@ -24,7 +24,8 @@ func (s *Set) BeginWatches() {
 	}
 }
 
-// noteWatch records what an agent does now. One that is still sending all its leases has not shown that none is missing, so it begins no watch.
+// noteWatch records what an agent does now. An agent that is still sending all its leases can continue a watch, but cannot begin one. It has not yet
+// shown that no lease is missing.
 func (s *Set) noteWatch(src *Source, agent string, w proof.Watch) {
 	c := &src.Proof
 	a := c.agent(agent)
@@ -48,8 +49,8 @@ func (s *Set) noteUnwritten(src *Source, r *proof.Record) {
 	}
 }
 
-// takeUnwritten reports whether the agent of st has restarted while its server did not write its lease file. Nobody has seen whether that server
-// stopped meanwhile, and lost the leases in its memory.
+// takeUnwritten reports whether the agent of st has restarted while its server did not write its lease file. The server may have stopped unseen
+// meanwhile, and lost the leases that it had only in memory.
 func (src *Source) takeUnwritten(st *resync) bool {
 	a := src.Proof.agent(st.Agent)
 	if a == nil || a.unwrittenIn == 0 || a.unwrittenIn == st.Epoch || st.isOfCommand() {
@@ -97,7 +98,7 @@ func (v *View) Unwatched(links []binding.LinkID, now binding.Time) string {
 	return ""
 }
 
-// mayServe reports whether the source defines the link. If it defines none, it may serve each link that no other source defines.
+// mayServe reports whether the source defines the link. A source that defines no links may serve each link that no other source defines.
 func (v *View) mayServe(w watch, id binding.LinkID) bool {
 	labels := v.Links.Labels(id)
 	if !w.hasLinks {

@@ -6,7 +6,7 @@ import (
 	"github.com/leasehold/leasehold/internal/leaseevent"
 )
 
-// EventsAfter returns the events after a position, without those that only say when nobody saw a source or a lease.
+// EventsAfter returns the events after a position, except the events that only say when a source or a lease was not watched.
 func EventsAfter(log *leaseevent.Log, at leaseevent.Position) []leaseevent.Event {
 	events, _ := log.All.After(at)
 	return slices.DeleteFunc(events, func(e leaseevent.Event) bool { return e.Kind == leaseevent.Unseen })

@@ -10,10 +10,11 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
-// An active lease with its claims stands for the facts of its address while all servers agree. The facts of any other address are kept here, as
-// octets. There is one tree for each copies.Concern, so that readers find the few addresses that matter to them.
+// While all servers agree, the facts of an address can be rebuilt from its active lease and that lease's claims. The facts of any other address are
+// kept here, as octets. There is one tree for each copies.Concern, so that readers find the few addresses that matter to them.
 //
-// A tree holds records. So the facts are the options of one entry, which has the address and is due when the facts are.
+// A tree can hold only records. So the facts are stored as the options of one entry. That entry also carries the address, and the time at which the
+// facts are due.
 
 // FactsKey is the position of an address's facts. A walk begins at the zero value.
 type FactsKey struct {
@@ -140,7 +141,7 @@ func (v *View) EachFacts(concern copies.Concern, f func(a record.Address, octets
 	}
 }
 
-// firstFactsKind is the kind of entry that stands for the first concern in AsEntryKey.
+// firstFactsKind is the kind of entry by which AsEntryKey encodes the first concern.
 const firstFactsKind = binding.PD + 2
 
 // AsEntryKey returns the position of a walk that has passed all entries, and has come to these facts.
