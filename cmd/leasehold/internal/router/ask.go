@@ -55,7 +55,7 @@ func (s *service) runRound(ctx context.Context, dialTimeout time.Duration) (r ro
 	if !r.aborted {
 		r.lacksEnds = !s.askMissing(ctx, client, r.links, complete)
 	}
-	hasFollowed := last != nil && last.unwatched && !last.aborted && !last.lacksEnds // the changes since that round have come
+	hasFollowed := last != nil && last.unwatched && !last.aborted && !last.lacksEnds // the changes since the last round have arrived
 	if r.unwatched && !r.aborted && !hasFollowed {
 		r.lacksEnds = !s.askEnds(ctx, client, r.open) || r.lacksEnds
 	}
@@ -157,7 +157,7 @@ func (s *service) askMissing(ctx context.Context, client requestor.Config, links
 	return hasEnds
 }
 
-// askEnds asks for the leases that have ended on links whose answers cannot show that. It returns false if a query has failed.
+// askEnds asks for the ended leases of links whose answers cannot show which leases have ended. It returns false if a query has failed.
 func (s *service) askEnds(ctx context.Context, client requestor.Config, links []netip.Prefix) bool {
 	since, news := oldestEnd(), changeSet{running: map[netip.Prefix]bool{}}
 	for _, link := range links {
@@ -245,7 +245,7 @@ func linkQuery(link netip.Prefix, since *uint32) requestor.Query {
 	return requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: link.Addr(), RelayData: true, BaseTime: true, StartTime: since}
 }
 
-// applyAnswer returns the function that takes the clients of a link's answer. While no agent watches, the router may know better than the cluster,
+// applyAnswer returns the function that stores the clients of a link's answer. While no agent watches, the router may know better than the cluster,
 // as after a restore from a backup.
 func (s *service) applyAnswer(link netip.Prefix) func(*requestor.Client) {
 	var fillGaps func(*requestor.Client)

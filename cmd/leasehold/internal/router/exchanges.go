@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	mostExchanges  = 1 << 14 // that wait while the kernel takes a large batch of routes
-	mostNewClients = 64      // that wait for a query of their own; a crowd is left to the queries for changes
+	mostExchanges  = 1 << 14 // how many exchanges may wait while the kernel installs a large batch of routes
+	mostNewClients = 64      // how many clients may wait for their own query; the queries for changes find the rest
 )
 
 // readReplies passes the DHCP server's replies to s.exchanges, until ctx ends or it cannot read them.
@@ -28,7 +28,7 @@ func (s *service) readReplies(ctx context.Context) {
 	}
 }
 
-// noteExchanges gives the table the exchange e, and those that were waiting behind it.
+// noteExchanges passes the exchange e to the table, and then the other exchanges that are waiting.
 func (s *service) noteExchanges(e *table.Exchange) {
 	s.withTable(func(t *table.Table) {
 		for waiting := len(s.exchanges); ; waiting-- {

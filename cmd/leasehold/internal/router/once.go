@@ -112,7 +112,7 @@ func savedOverdue(stateFile string, now time.Time) (prefixes []netip.Prefix) {
 // onceRounds is the maximum number of rounds that syncOnce tries while no server answers. It tries again because the cluster may be electing a leader.
 const onceRounds = 3
 
-// syncOnce queries each link once, and changes the routes. See initTable for replied and saved.
+// syncOnce queries each link once, and changes the routes. It passes replied and saved to initTable.
 func (s *service) syncOnce(ctx context.Context, replied, saved []*table.Lease) (Report, error) {
 	if err := s.initTable(replied, saved); err != nil {
 		return Report{}, err

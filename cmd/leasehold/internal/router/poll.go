@@ -15,19 +15,19 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// changesInterval is the longest time between two queries for the changes of a link. With the time that a lease needs to the cluster, a
-// change then arrives within ten seconds.
+// changesInterval is the longest time between two queries for the changes of a link. So a change arrives within ten seconds, including its way from
+// the DHCP server to the cluster.
 const changesInterval = 7 * time.Second
 
-// deliveryTime is how long a lease usually needs at most from the DHCP server to the cluster.
+// deliveryTime is the longest time that a lease usually needs to get from the DHCP server to the cluster.
 const deliveryTime = 300 * time.Millisecond
 
-// poller asks for what has happened since a round. It leaves it to the rounds to report servers that fail.
+// poller asks for the changes since a round. It does not report servers that fail, because the rounds do that.
 type poller struct {
 	*service
-	since   *uint32               // the base time of the last answers; nil if the servers send none, and so know no queries for changes
+	since   *uint32               // the base time of the last answers; nil if the servers send none, and so cannot list changes
 	due     time.Time             // of the next queries for changes
-	refused map[netip.Prefix]bool // the links whose changes the servers do not tell
+	refused map[netip.Prefix]bool // the links for which the servers refuse queries for changes
 }
 
 func (s *service) newPoller(last round) *poller {
@@ -36,8 +36,8 @@ func (s *service) newPoller(last round) *poller {
 	return p
 }
 
-// scheduleAfter sets when the queries that began at a time are repeated. A random part spreads the routers that have started together. A router
-// with thousands of links asks for at most half of the time.
+// scheduleAfter sets when to repeat the queries that started at the time began. A random part spreads the routers that have started together. A
+// router with thousands of links spends at most half of its time on these queries.
 func (p *poller) scheduleAfter(began time.Time) {
 	p.due = began.Add(max(changesInterval-rand.N(changesInterval/7), 2*time.Since(began)))
 }
@@ -66,7 +66,7 @@ func (p *poller) askForChanges(ctx context.Context, keep *requestor.Connections)
 		case affectsOneLink(err):
 			isComplete = false
 		default:
-			return // the ends are told again, together with the leases that they may have made room for
+			return // the next queries return the ends again, together with any leases that replace them
 		}
 	}
 	news.applyEnds(p.applyNews)
@@ -75,8 +75,8 @@ func (p *poller) askForChanges(ctx context.Context, keep *requestor.Connections)
 	}
 }
 
-// askForNewClients asks for the leases of the clients whose replies have passed, and that the table still lacks. The changes come too late for
-// them, or never: Kea's lease cache stores nothing when a client moves here from another router.
+// askForNewClients asks for the leases of clients whose replies have passed the relay, if the table still lacks these leases. The queries for
+// changes would find them too late, or never: Kea's lease cache stores nothing when a client moves here from another router.
 func (p *poller) askForNewClients(ctx context.Context, keep *requestor.Connections) {
 	for range len(p.newClients) {
 		c, isKnown := <-p.newClients, false
@@ -94,7 +94,7 @@ func (p *poller) askForNewClients(ctx context.Context, keep *requestor.Connectio
 	}
 }
 
-// begin returns the settings of a query, and holds up a subscription's changes until release is called: see askingLinks.
+// begin returns the settings of a query. A subscription's changes then wait until release is called: see askingLinks.
 func (p *poller) begin(keep *requestor.Connections) (client requestor.Config, release func()) {
 	p.askingLinks <- struct{}{}
 	client = p.client
@@ -112,8 +112,8 @@ func isRefusal(err error) bool {
 	return anyStatus(err, func(s *requestor.StatusError) bool { return s.Status != dhcpv6.StatusQueryTerminated })
 }
 
-// changeSet holds the ends of leases back until all links have been asked. A lease that has moved to another link ends on its former one, and
-// its route must change in one step.
+// changeSet holds the ends of leases back until all links have been asked. A lease that has moved to another link ends on its former link, but its
+// route must change in one step.
 type changeSet struct {
 	running map[netip.Prefix]bool
 	ends    []end
@@ -150,7 +150,7 @@ func (s *changeSet) holdEnds(c *requestor.Client, link netip.Prefix) bool {
 	return len(c.Prefixes)+len(c.Addresses) > 0
 }
 
-// applyEnds applies the ends of the leases that run on no link.
+// applyEnds applies the ends that were held back. It skips a lease that is still running on some link.
 func (s *changeSet) applyEnds(apply func(*requestor.Client, netip.Prefix)) {
 	for _, e := range s.ends {
 		e.Prefixes = slices.DeleteFunc(e.Prefixes, func(p requestor.Prefix) bool { return s.running[p.Prefix] })
@@ -161,8 +161,8 @@ func (s *changeSet) applyEnds(apply func(*requestor.Client, netip.Prefix)) {
 
 func hostPrefix(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, a.BitLen()) }
 
-// watchBaseTime returns a function that returns the earliest base time of the client's answers, or nil. Changes from then on may be missing
-// in them.
+// watchBaseTime makes client record the base times of its answers. The returned function gives the earliest base time so far, or nil. The answers
+// may lack changes from that time on.
 func watchBaseTime(client *requestor.Config) func() *uint32 {
 	var mu sync.Mutex
 	var earliest *uint32

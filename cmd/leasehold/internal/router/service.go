@@ -73,7 +73,7 @@ type service struct {
 	partialAt map[netip.Prefix]map[string]time.Time // by link and server: when the last partial answer was read
 
 	exchanges      chan *table.Exchange // of clients with the DHCP server, as they pass the relay
-	newClients     chan newClient       // those of them whose leases the table lacks
+	newClients     chan newClient       // the clients in these exchanges whose leases the table lacks
 	tableChanged   chan struct{}        // the table has changed
 	kernelChanged  chan struct{}        // the kernel has changed
 	newLinks       chan struct{}        // there may be a link that has not been queried yet
@@ -176,7 +176,8 @@ func (s *service) Run(ctx context.Context) error {
 	return errors.Join(err, watchErr)
 }
 
-// initTable fills the table from the kernel's routes, the replies of the leases in replied, and the saved leases.
+// initTable fills the table at the start. It reads the kernel's routes, and then restores two lists of leases. From replied it restores only the
+// DHCP server's replies. From saved it restores the leases themselves.
 func (s *service) initTable(replied, saved []*table.Lease) error {
 	if err := s.readKernel(true); err != nil {
 		return err

@@ -26,7 +26,7 @@ type stateHeader struct {
 	Format int       `json:"format"`
 	Saved  time.Time `json:"saved"`
 	Leases int       `json:"leases"`
-	Boot   string    `json:"boot,omitempty"` // the indexes of interfaces hold only within one
+	Boot   string    `json:"boot,omitempty"` // the indexes of interfaces are valid only within one boot
 }
 
 // bootID identifies the present boot of the kernel. It is empty if that is not known.

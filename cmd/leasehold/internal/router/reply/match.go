@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// Only the client's message shows the interface for certain: a reply names it by an address or an Interface-Id, which the next session may
-// have by then. And anybody can send a reply that answers nothing.
+// Only the client's message shows the interface for certain. A reply names the interface by an address or an Interface-Id, and by then these may
+// belong to the next session. Also, anybody can send a reply that answers no message.
 
 const (
 	// A message is remembered for at least requestAge, unless mostRequests others follow it sooner.
@@ -23,7 +23,7 @@ const (
 	iaHeader                     = 12 // IAID, T1 and T2
 )
 
-// request is what a reply repeats of the message that it answers.
+// request identifies a client's message, by the fields that the reply repeats.
 type request struct {
 	peer netip.Addr
 	id   dhcpv6.TransactionID
@@ -44,7 +44,8 @@ type matcher struct {
 
 func newMatcher() *matcher { return &matcher{seed: maphash.MakeSeed(), newer: map[request]arrival{}} }
 
-// take reads a message that has come from the source address. It returns nil unless the message answers an earlier one, and grants a lease.
+// take reads a message that has come from the source address. It returns an exchange if the message answers an earlier message and grants a lease,
+// and otherwise nil.
 func (m *matcher) take(message []byte, source netip.Addr, got arrival) *table.Exchange {
 	if got.at.Sub(m.newerSince) > requestAge || len(m.newer) >= mostRequests {
 		m.newer, m.older, m.newerSince = map[request]arrival{}, m.newer, got.at

@@ -40,7 +40,7 @@ func Read(ctx context.Context, found func(*table.Exchange)) error {
 	if err := configure(conn); err != nil {
 		return fmt.Errorf("set up the raw socket: %w", err)
 	}
-	_ = socket.SetReadBuffer(receiveBuffer) // a smaller one is enough unless thousands ask at once
+	_ = socket.SetReadBuffer(receiveBuffer) // a smaller buffer is enough unless thousands of clients ask at once
 	raw, err := socket.SyscallConn()
 	if err != nil {
 		return fmt.Errorf("set up the raw socket: %w", err)
@@ -53,7 +53,7 @@ func Read(ctx context.Context, found func(*table.Exchange)) error {
 			return nil
 		case err != nil:
 			return fmt.Errorf("read from the raw socket: %w", err)
-		case index == 0 || n < udpHeader: // it has come before configure
+		case index == 0 || n < udpHeader: // the packet arrived before configure was called
 			continue
 		}
 		if e := m.take(packet[udpHeader:n], source, arrival{index, time.Now()}); e != nil {
@@ -62,8 +62,8 @@ func Read(ctx context.Context, found func(*table.Exchange)) error {
 	}
 }
 
-// receive waits for a packet, and returns its length, its source and the index of its interface. Package net would also look up the name of
-// that interface, and for this it lists all interfaces after each new session.
+// receive waits for a packet, and returns its length, its source and the index of its interface. Package net would also look up the name of the
+// interface. That lookup lists all interfaces after each new session.
 func receive(raw syscall.RawConn, packet, control []byte) (n int, source netip.Addr, index int, err error) {
 	var controlSize int
 	var from unix.Sockaddr

@@ -18,7 +18,7 @@ const (
 	FurtherRelay                      // it came through a relay that Config.Further does not allow
 	NoPeer                            // the kernel does not know who is at the other end of the session
 	SessionOver                       // the session in which the client got it has ended
-	NoProof                           // its client may be in a session, and nothing proves which
+	NoProof                           // the client may be in a session, but nothing proves in which
 	Reassigned                        // the DHCP server has given it to another client, and the servers lack that lease
 	NotInAnswer                       // the servers lack it
 	UnknownLink                       // the servers do not know its link
@@ -42,9 +42,10 @@ func (t *Table) Problems() iter.Seq[Problem] {
 	}
 }
 
-// explainSession tells a customer who has hung up from one who may be in a session without a route. unrouted is the oldest of those, or nil.
+// explainSession corrects the cause of a problem with a lease's route. The customer may have hung up, or may be in a session that has no route.
+// unrouted is the oldest session without a route, or nil.
 func (t *Table) explainSession(l *Lease, x placement, unrouted *port) placement {
-	if x.cause == NoProof && len(t.routesOn[t.byName[x.dependencies[0].name]]) > 0 { // the session that fits is another customer's
+	if x.cause == NoProof && len(t.routesOn[t.byName[x.dependencies[0].name]]) > 0 { // the matching session belongs to another customer
 		x.cause = SessionOver
 	}
 	// A session takes its interface and its address with it, and its lease stays. Nothing shows afterwards that the interface was a session.

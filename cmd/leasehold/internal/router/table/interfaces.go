@@ -237,7 +237,7 @@ func (t *Table) indexCustomerAddress(a netip.Prefix, index int, add bool) {
 	t.onLengths = withLength(t.onLengths, a.Bits())
 	if l := t.addLink(t.linkOf(a)); add {
 		if !l.shared && len(t.onLink[a.Masked()]) > 1 {
-			l.shared, t.newLinks = true, append(t.newLinks, t.linkOf(a).Masked()) // it is asked again, for its addresses
+			l.shared, t.newLinks = true, append(t.newLinks, t.linkOf(a).Masked()) // ask for the link again, to get its addresses
 		}
 		delete(l.departed, a.Addr())
 		l.address = a.Addr()

@@ -19,7 +19,7 @@ func (t *Table) Apply(c *requestor.Client, asked netip.Prefix, now time.Time) (u
 	return t.apply(c, asked, !asked.IsValid(), now)
 }
 
-// ApplyNews is like Apply for a subscription, for a client that a query has found on a link between two rounds.
+// ApplyNews stores a client that a query has found on a link between two rounds. It treats the client as Apply treats a subscription's change.
 func (t *Table) ApplyNews(c *requestor.Client, link netip.Prefix, now time.Time) {
 	t.apply(c, link, true, now)
 }
@@ -226,7 +226,7 @@ func (t *Table) removeLease(p netip.Prefix) {
 	delete(t.doubts, p)
 	t.leaseTree.Delete(p)
 	t.countInterfaceID(l, -1)
-	t.park(p, l.Reply) // the end of a former lease may be reported after the reply for the next one
+	t.park(p, l.Reply) // the reply for the next lease may arrive before the end of the former lease
 	t.dirty[p] = struct{}{}
 	t.version++
 	if l.Overdue {

@@ -50,8 +50,9 @@ func (t *Table) identifiesPort(a netip.Addr) bool {
 	return l != nil && l.departed[a]
 }
 
-// needsID reports whether the link-address a does not show the interface, even while only one has it, as early in a start. Several have had it
-// at once. That also happens while an address moves to another interface, but then its leases have one Interface-Id.
+// needsID reports whether an Interface-Id is needed besides the link-address a, because several interfaces have had that address at once. The result
+// stays true while only one interface has the address, as early in a start. An address that moves is also on two interfaces for a moment. That case
+// does not count: all its leases have the same Interface-Id.
 func (t *Table) needsID(a netip.Addr) bool {
 	isOfSessions := t.sessionAddresses[a] && !t.config.SubscriberAddresses
 	return t.sharedAddresses[a] && (isOfSessions || len(t.idsAt[a]) > 1)
@@ -156,7 +157,8 @@ func overlapping(tree *bart.Lite, p netip.Prefix) iter.Seq[netip.Prefix] {
 	}
 }
 
-// LinkOf returns the link of a client with these levels of relay data, with the address to ask by. It is invalid if there is no such link.
+// LinkOf returns the link of a client with these levels of relay data. The address in the result is the link-address for queries. The result is
+// invalid if there is no such link.
 func (t *Table) LinkOf(levels []Level) netip.Prefix {
 	p, _ := longestMatch(t.links, t.lengths, clientLink(levels))
 	return netip.PrefixFrom(clientLink(levels), p.Bits())

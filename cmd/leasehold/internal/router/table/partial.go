@@ -14,7 +14,7 @@ import (
 // A node that is cut off, or has no news from an agent, sends the leases that it had. The router may know better, so such a partial answer only
 // fills gaps.
 
-// An end is remembered for the grace time, within these bounds. By default, a node gives partial answers for the shorter time.
+// An end is remembered for the grace time, within these bounds. By default, a node gives partial answers for as long as minEndMemory.
 const minEndMemory, maxEndMemory = 24 * time.Hour, 7 * 24 * time.Hour
 
 // PartialAnswer returns a function that stores the clients of one partial answer for a link. asked is when the query was sent.
@@ -83,7 +83,8 @@ func (t *Table) forgetEnds(now time.Time) {
 	maps.DeleteFunc(t.parked, func(p netip.Prefix, r *Reply) bool { return t.leases[p] == nil && now.Sub(r.At) > minEndMemory })
 }
 
-// State returns what Restore needs: the result of Leases, the notes about ends, and a note without an end for each reply that waits.
+// State returns what Restore needs: the result of Leases, the notes about ends, and the parked replies. Each reply is stored as a note that records
+// no end.
 func (t *Table) State() []*Lease {
 	all := slices.AppendSeq(t.Leases(), maps.Values(t.ended))
 	for p, r := range t.parked {

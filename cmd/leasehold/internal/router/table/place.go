@@ -82,12 +82,13 @@ func (t *Table) place(l *Lease) placement {
 	return x
 }
 
-// mayReturnTo reports whether a former route of the prefix may lead to the interface. A session that has lost it may be the next customer's.
+// mayReturnTo reports whether a former route of the prefix may lead to the interface. A session that has lost the route may now belong to the next
+// customer.
 func (t *Table) mayReturnTo(p netip.Prefix, i *port) bool {
 	return !i.Session || t.installed[p].Index == i.Index
 }
 
-// placeByRelayData finds the route that levels, the result of ownLevels, name.
+// placeByRelayData finds the route that the relay data names. levels is the result of ownLevels.
 func (t *Table) placeByRelayData(l *Lease, levels []Level) placement {
 	if len(levels) == 0 {
 		if !l.Address.IsValid() {
@@ -116,7 +117,7 @@ func (t *Table) placeByRelayData(l *Lease, levels []Level) placement {
 	return t.routeOn(l, levels[0].Peer, i)
 }
 
-// mayRelayFor reports whether a relay behind the interface may name the link-address. That is zero if no such relay has written one.
+// mayRelayFor reports whether a relay behind the interface may name the link-address. link is zero if no such relay has written a link-address.
 func (t *Table) mayRelayFor(i *port, link netip.Addr) bool {
 	if !link.IsValid() || i.isOn(link) {
 		return true

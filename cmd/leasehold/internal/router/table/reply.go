@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Kea keeps a lease's former relay data when a Request gets that lease. The server's reply has the present relay data. It only says where a
-// lease is: a prefix has no route until a leasequery server has the lease, with the same client.
+// Kea keeps a lease's former relay data when a Request gets that lease. The server's reply has the present relay data. But a reply only says where a
+// lease is. A prefix has no route until a leasequery server has the lease, with the same client.
 
 // mostParkedReplies bounds the replies that wait for their lease.
 const mostParkedReplies = 1 << 18
@@ -27,10 +27,10 @@ type Reply struct {
 	DUID    []byte    `json:"duid"`
 	Levels  []Level   `json:"levels"` // the first is this router's
 	At      time.Time `json:"at"`
-	Session int       `json:"session,omitempty"` // the index of the client's interface, if that is a session; it holds until the next boot
+	Session int       `json:"session,omitempty"` // the index of the client's interface, if that is a session; valid until the next boot
 }
 
-// NoteExchange stores where the reply of e went, unless a customer may have written it. It reports whether it did.
+// NoteExchange stores where the reply of e went, and reports whether it has stored that. It ignores a reply that a customer may have forged.
 func (t *Table) NoteExchange(e *Exchange) bool {
 	client := t.customerPort(t.InterfaceName(e.Client))
 	if client == nil || !t.mayLeadToServer(e.Server, client) || !t.mayRelayFor(client, clientLink(e.Levels[1:])) {
@@ -63,13 +63,14 @@ func (t *Table) Has(p netip.Prefix, duid []byte) bool {
 	return t.leases[p] != nil && bytes.Equal(t.leases[p].DUID, duid)
 }
 
-// mayLeadToServer reports whether no customer is known to be behind the interface with the index. It may be one of another VRF.
+// mayLeadToServer reports whether the DHCP server may be behind the interface with the index: no customer is known to be there. The interface may
+// belong to another VRF.
 func (t *Table) mayLeadToServer(index int, client *port) bool {
 	p := t.customerPort(t.InterfaceName(index))
 	return p == nil || (t.listsUplinks() && p != client && !p.Session && len(t.routesOn[p.Index]) == 0)
 }
 
-// findReply returns the reply that counts for the lease l, or nil. Relay data that the server has written later outdates it.
+// findReply returns the reply that counts for the lease l, or nil. A reply no longer counts if the server has written relay data later.
 func (t *Table) findReply(l *Lease) *Reply {
 	r := t.parked[l.Prefix]
 	if !r.isFor(l) && t.Has(l.Prefix, l.DUID) {
@@ -78,7 +79,7 @@ func (t *Table) findReply(l *Lease) *Reply {
 	if !r.isFor(l) || r.isBefore(l.written.transaction) {
 		return nil
 	}
-	if r.Session == 0 && !l.InSession && sameLevels(r.Levels, l.Levels) { // it adds nothing
+	if r.Session == 0 && !l.InSession && sameLevels(r.Levels, l.Levels) { // the reply adds nothing
 		return nil
 	}
 	return r
@@ -92,7 +93,7 @@ func (t *Table) isReassigned(l *Lease) bool {
 	return r != nil && !r.isFor(l) && r.At.Sub(l.transactionTime) > ageRounding
 }
 
-// park keeps a reply for the next lease of its prefix, unless a later one is kept. r may be nil.
+// park keeps a reply for the next lease of its prefix, unless a later reply is kept already. r may be nil.
 func (t *Table) park(p netip.Prefix, r *Reply) {
 	if later := t.parked[p]; r != nil && (later == nil || later.At.Before(r.At)) {
 		t.parked[p] = r
@@ -111,8 +112,9 @@ func (t *Table) ownLevels(l *Lease) []Level {
 	return l.Levels[t.ownLevel(l.Levels):]
 }
 
-// RestoreReplies takes the replies of the state file. Call it after Update and SetRoutes, and before Restore. The file may be older than a route
-// to a session. That goes with its session, so one that is still there has had its proof.
+// RestoreReplies restores the replies of the state file. Call it after Update and SetRoutes, and before Restore. A route to a session may be newer
+// than the file. The kernel removes such a route when the session ends. So a route that still exists was proven for the present session, and counts
+// as a reply.
 func (t *Table) RestoreReplies(saved []*Lease) {
 	for _, l := range saved {
 		if i := t.ports[t.installed[l.Prefix].Index]; !l.Ended && i != nil && i.isCustomerSession() && len(t.ownLevels(l)) > 0 {

@@ -16,7 +16,7 @@ func (t *Table) Restore(saved []*Lease, now time.Time) {
 	t.started = now
 	for _, l := range saved {
 		if l.Ended {
-			if l.Reply == nil { // else it only keeps a reply
+			if l.Reply == nil { // otherwise the note only carries a reply
 				t.ended[l.Prefix] = l
 			}
 			continue

@@ -125,7 +125,7 @@ type Table struct {
 
 	// The code for this field is in reply.go.
 	parked  map[netip.Prefix]*Reply // the replies whose leases the table lacks
-	started time.Time               // no reply was read before
+	started time.Time               // no reply was read before this time
 
 	// The code for these fields is in links.go.
 	links     map[netip.Prefix]*link
