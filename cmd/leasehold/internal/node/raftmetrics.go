@@ -104,7 +104,7 @@ func (s raftSink) AddSampleWithLabels(path []string, milliseconds float32, _ []g
 	}
 }
 
-// collectRaftMetrics sends the metrics of Raft to conventional. For that it must set a global variable of its metrics library.
+// collectRaftMetrics sends the metrics of Raft to conventional. It must set a global variable of Raft's metrics library.
 func collectRaftMetrics(conventional *RaftMetrics) error {
 	c := gometrics.DefaultConfig("leasehold")
 	c.EnableHostname, c.EnableRuntimeMetrics = false, false

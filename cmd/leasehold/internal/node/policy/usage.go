@@ -131,7 +131,7 @@ func shutsOut(was, next *leasequery.Policy, a netip.Addr) bool {
 	return before && !after
 }
 
-// compareByLeases adds to u.shutOut the addresses of stanzas that the change would refuse, and through which leases came.
+// compareByLeases adds to u.shutOut the stanzas' addresses that the change would refuse, if leases came through these addresses.
 func (u *usage) compareByLeases(was, next *leasequery.Policy, changes []policydoc.Change) {
 	refused := func(a netip.Addr) bool { return shutsOut(was, next, a) }
 	for _, c := range changes {
@@ -177,7 +177,8 @@ func refusesMore(before, after *leasequery.Requestor, r *adminv1.AnsweredRequest
 		slices.ContainsFunc(r.GetQueryTypes(), func(t uint32) bool { return before.Allows(dhcpv6.QueryType(t)) && !after.Allows(dhcpv6.QueryType(t)) })
 }
 
-// noteLosses adds what a requestor will no longer see, although it may still ask. Only the loss of its own leases is more than a note.
+// noteLosses adds what a requestor will no longer see, although it may still ask. A loss of the requestor's own leases goes to u.losing. All other
+// losses are only notes.
 func (u *usage) noteLosses(who string, before, after *leasequery.Requestor, r *adminv1.AnsweredRequestor) {
 	note := func(format string, args ...any) {
 		u.notes = append(u.notes, who+" will no longer "+fmt.Sprintf(format, args...))

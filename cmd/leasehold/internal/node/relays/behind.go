@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
-// LeasesBehind is an admin.FindRelayLeases. It finds the leases that ListRelays counts for a name, so that no list can differ from the count.
+// LeasesBehind is an admin.FindRelayLeases. It finds the same leases that ListRelays counts for a name, so that lists and counts always agree.
 func (s *Service) LeasesBehind(ctx context.Context, view *store.View, name string) (*admin.RelayLeases, error) {
 	roster, records := s.currentRoster(), s.fetchRecords(ctx, false, listTimeout)
 	if name == "" || len(joinRelays(roster, records, nil, time.Now()).named(name)) == 0 {
@@ -30,7 +30,7 @@ func (s *Service) LeasesBehind(ctx context.Context, view *store.View, name strin
 	return c.leasesOf(joinRelays(roster, records, c, time.Now()).named(name)), nil
 }
 
-// claims are the leases that matchLeases has found for any of some relays, by family.
+// claims are the leases that matchLeases has found for a set of relays, by family.
 type claims [2]struct {
 	paths      map[int]bool
 	wholeLinks map[binding.LinkID]bool

@@ -34,7 +34,7 @@ type relayPath struct {
 	unrenewed uint64 // leases with less than a quarter of their lifetime left
 
 	chain   binding.Chain // of one of its leases, for rehearsals
-	options []byte        // the same, for an IPv4 lease
+	options []byte        // like chain, for an IPv4 lease
 
 	group *renewals.Group // may be nil
 }
@@ -275,9 +275,9 @@ func readRelayData(e *binding.Entry) (relayID4 []byte, relayed bool) {
 func appendPathKey(dst []byte, id binding.LinkID, e *binding.Entry, relayID4 []byte) (key []byte, hasRelayID bool) {
 	sender := e.Chain.Sender().As16()
 	key = append(binary.BigEndian.AppendUint64(dst, uint64(id)<<16|uint64(e.Source)), sender[:]...)
-	var inner netip.Addr // the relay from which the level before has got the message
+	var inner netip.Addr // the relay that has sent the message to the previous level
 	for level := range e.Chain.Levels {
-		if inner.IsGlobalUnicast() { // a lightweight relay has its client's link-local address (RFC 6221)
+		if inner.IsGlobalUnicast() { // a lightweight relay shows its client's link-local address (RFC 6221)
 			key = inner.AppendTo(key)
 		}
 		a := level.Link.As16()
@@ -306,7 +306,7 @@ func (w *walker) countInPool(id binding.LinkID, prefix netip.Prefix) {
 	}
 }
 
-// countOnPath counts a lease that has relay data on its path, and adds the path if it is new. It returns the path's group.
+// countOnPath counts a lease with relay data on the lease's path. It adds the path if that is new, and returns the path's group.
 func (w *walker) countOnPath(id binding.LinkID, e *binding.Entry, relayID4 []byte) *renewals.Group {
 	var hasRelayID bool
 	if w.key, hasRelayID = appendPathKey(w.key[:0], id, e, relayID4); !hasRelayID {

@@ -83,8 +83,8 @@ func (c *counter) run(ctx context.Context, ready <-chan struct{}) {
 	}
 }
 
-// getAtOnce returns the leases of a view, without pools and renewals; nil if ctx ends first. It is for a caller who waits, and for whom no
-// older census will do.
+// getAtOnce returns a census of the view's leases, without pools and renewals; nil if ctx ends first. It serves a caller that is waiting, and cannot
+// use an older census.
 func (c *counter) getAtOnce(ctx context.Context, view *store.View) *census {
 	c.mu.Lock()
 	have := c.newest

@@ -50,7 +50,7 @@ type joinedRelays struct {
 
 	anyAsked bool // whether a relay has asked, from an address in an entry of the policy
 	declined declinedPools
-	claimed  *claims // the leases of all relays that are no group; see onlyAllows
+	claimed  *claims // the leases of all relays that are not groups; see onlyAllows
 }
 
 func joinRelays(r *roster, m queryRecords, c *census, now time.Time) *joinedRelays {
@@ -158,8 +158,8 @@ func queriesOfFamily(queries []*adminv1.RelayQuery, ipv4 bool) []*adminv1.RelayQ
 	return slices.DeleteFunc(slices.Clone(queries), other)
 }
 
-// onlyAllows reports whether an entry of the policy is no relay, but only allows addresses. That is a group for which its members stand, or
-// which has no leases of its own. While no relay at all has asked, a group stands for those that are expected.
+// onlyAllows reports whether an entry of the policy only allows addresses, and is not a relay itself. That is true of a group whose members have
+// asked, and of a group without leases of its own. But until any relay has asked, a group represents the relays that are expected.
 func (j *joinedRelays) onlyAllows(entry *config.Relay) bool {
 	if !j.anyAsked || !entry.IsGroup() {
 		return false
@@ -180,7 +180,7 @@ func (j *joinedRelays) onlyAllows(entry *config.Relay) bool {
 	return j.claimed.cover(x, j.census)
 }
 
-// unaskedRelay returns an entry of the policy with the leases that it has without any query.
+// unaskedRelay returns the relay for an entry of the policy. Its leases are matched without the help of any query.
 func (j *joinedRelays) unaskedRelay(entry *config.Relay) *relay {
 	x := configuredRelay(entry)
 	if j.matchLeases(x); entry.IsGroup() {

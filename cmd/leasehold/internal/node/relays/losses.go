@@ -22,7 +22,7 @@ type policyJudge struct {
 	answersIPv4 bool
 }
 
-// Leases returns what judges a change of the policy. It returns nil if the node has not caught up, cannot count all leases, or ctx ends.
+// Leases returns the judge for changes of the policy. It returns nil if the node has not caught up or cannot count all leases, or if ctx ends.
 func (s *Service) Leases(ctx context.Context) policy.Leases {
 	if _, caughtUp := s.config.Node.Fresh(); !caughtUp {
 		return nil
@@ -35,7 +35,8 @@ func (s *Service) Leases(ctx context.Context) policy.Leases {
 	return nil
 }
 
-// Losses implements policy.Leases. A relay has the leases that the old policy shows. It asks as the next one describes it, if that has its name.
+// Losses implements policy.Leases. The old policy decides which leases belong to a relay. The relay's entry in the next policy decides how it asks.
+// If the next policy has no entry with that name, the old entry is used.
 func (c policyJudge) Losses(old, next policy.Rules) (out []policy.Loss) {
 	join := func(r policy.Rules) *joinedRelays {
 		return joinRelays(newRoster(r.Policy, r.Requestors, c.answersIPv4), queryRecords{}, c.census, time.Now())
@@ -67,14 +68,14 @@ func (c policyJudge) Losses(old, next policy.Rules) (out []policy.Loss) {
 		out = append(out, found...)
 	}
 	for i := range next.Relays {
-		if entry := &next.Relays[i]; entries[entry.Name] != nil { // a new one may have been part of a group, or have had another name
+		if entry := &next.Relays[i]; entries[entry.Name] != nil { // a new entry may have been part of a group, or have been renamed
 			out = append(out, compare(entry, entry)...)
 		}
 	}
 	return out
 }
 
-// countLost counts the leases that a relay got in one rehearsal, and lacks in the next.
+// countLost counts the leases that a relay gets in the first rehearsal, but not in the second.
 func (c *census) countLost(was, will *family) (leases uint64) {
 	for _, p := range was.parts(c) {
 		_, lacked := was.missingParts[p]
@@ -85,7 +86,7 @@ func (c *census) countLost(was, will *family) (leases uint64) {
 	return leases
 }
 
-// losesNeededAddress reports whether the next entry of a relay lacks an address that its leases show, or all of its IPv4 addresses.
+// losesNeededAddress reports whether a relay's next entry drops an address that appears in the relay's leases, or drops all IPv4 addresses.
 func (c *census) losesNeededAddress(entry, next *config.Relay) bool {
 	isIPv4 := func(p netip.Prefix) bool { return p.Addr().Is4() }
 	return slices.ContainsFunc(entry.Prefixes(), func(p netip.Prefix) bool {

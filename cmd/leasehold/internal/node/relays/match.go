@@ -33,17 +33,17 @@ func selectorOf(q *adminv1.RelayQuery) selector {
 // family holds a relay's queries and leases in one protocol, DHCPv6 or DHCPv4. Each list of queries is sorted, the newest first.
 type family struct {
 	queries    []*adminv1.RelayQuery
-	listings   []*adminv1.RelayQuery // the bulk queries by relay-id, by link-address or for all leases; if there are none, those for their changes
+	listings   []*adminv1.RelayQuery // bulk queries by relay-id, by link-address or for all leases; without any, the queries for changes
 	round      []*adminv1.RelayQuery // the newest entries of listings, as long as they follow each other within roundGap
 	subscribed bool
 
 	paths      []int            // the paths of the relay's leases
-	wholeLinks []binding.LinkID // the links whose leases without relay data are the relay's, too
+	wholeLinks []binding.LinkID // on these links, the leases without relay data also belong to the relay
 	byLinks    bool             // true if the leases were matched only by the relay's links, which other relays may share
 	certain    bool             // true if the policy or the relay data proves that the leases are this relay's
 	missing    uint64           // the leases that its rehearsal lacks
 
-	missingParts map[part]bool // of the rehearsal; true for those that a stanza hides
+	missingParts map[part]bool // the parts that the rehearsal lacks; true if a stanza hides the part
 }
 
 // classifyQueries fills in the queries, listings and round of each family of a relay.
@@ -145,8 +145,8 @@ func (x *relay) ownPaths(c *census, configured, asked []byte) (paths []int, by s
 	return through, diagnose.ByAddress, true
 }
 
-// pathsWithoutID returns the paths from a time when a relay did not send its relay-id. They go through its addresses, or they are on the links
-// of its other paths (withID) and go through no other relay of the policy.
+// pathsWithoutID returns the paths from a time when a relay did not send its relay-id. Such a path goes through one of the relay's addresses. Or it
+// shares a link with one of the relay's other paths (withID), and goes through no other relay of the policy.
 func (x *relay) pathsWithoutID(r *roster, c *census, withID []int) []int {
 	isOtherRelay := func(a netip.Addr) bool {
 		entry, ok := r.byAddress.Lookup(a)
@@ -169,10 +169,10 @@ func (x *relay) pathsWithoutID(r *roster, c *census, withID []int) []int {
 	return slices.DeleteFunc(slices.Compact(paths), func(i int) bool { return c.index().relayID[i] != "" })
 }
 
-// matchFamily finds the relay's leases in one address family, and adds their counts to x. It uses ownPaths. If that finds no leases, it uses
-// the links that the relay asks for. For DHCPv4 it then also uses the links that contain an address of the relay: IPv4 leases do not store
-// their relay's address, but a relay has an address (giaddr) on each of its links. Nothing tells apart two relays on one link, except a
-// relay-id that the policy gives to the other.
+// matchFamily finds the relay's leases in one address family, and adds their counts to x. It uses ownPaths. If that finds no leases, it uses the
+// links that the relay asks for. For DHCPv4 it then also uses the links that contain an address of the relay: IPv4 leases do not store their relay's
+// address, but a relay has an address (giaddr) on each of its links. Two relays on one link can be distinguished only if the policy gives the other
+// relay a relay-id.
 func (x *relay) matchFamily(r *roster, c *census, ipv4 bool, f *family, configured, asked []byte) {
 	paths, by, certain := x.ownPaths(c, configured, asked)
 	if by == diagnose.ByRelayID && len(paths) > 0 && !ipv4 {
@@ -232,7 +232,7 @@ func (c *census) linksAt(p netip.Prefix) []binding.LinkID {
 type pathIndex struct {
 	once    sync.Once
 	onLink  map[binding.LinkID][]int
-	relayID []string                     // of each path; any of them if it has several
+	relayID []string                     // by path; if a path has several relay-ids, any one
 	links   bart.Table[[]binding.LinkID] // the links that have leases, by their prefixes
 }
 
@@ -258,7 +258,7 @@ func (c *census) index() *pathIndex {
 	return x
 }
 
-// selection is some leases of a census: whole links, and single paths.
+// selection is a subset of the leases of a census: whole links, and single paths.
 type selection struct {
 	links map[binding.LinkID]bool
 	paths map[int]bool

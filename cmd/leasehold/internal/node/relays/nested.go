@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
-// nestedCount counts the delegated prefixes that lie in another client's. Kea 3 gives such prefixes after delegated-len has changed. Those of
-// different sources do not count: a router may delegate parts of its own prefix.
+// nestedCount counts the delegated prefixes that lie inside another client's prefix. Kea 3 gives such prefixes after delegated-len has changed.
+// Prefixes of different sources do not count, because a router may delegate parts of its own prefix.
 type nestedCount struct {
 	lengths []int // of the view's delegated prefixes, ascending
 	leases  uint64

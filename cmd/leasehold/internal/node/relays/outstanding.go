@@ -12,9 +12,10 @@ import (
 	"github.com/leasehold/leasehold/protocol/querylog"
 )
 
-// A failed query is usually forgotten when any node restarts, because the relay may have got its answer there. But after an outage nodes do
-// restart, and just then the operator must learn which relays were sent away. So such a query stays outstanding until its node has seen the
-// record of a later answer. The same holds for a query that the policy has refused, or that has found nothing: every node would answer so.
+// A failed query is usually forgotten when any node restarts, because the relay may have got its answer from that node. But nodes also restart after
+// an outage, and just then the operator must learn which relays were sent away. So a query that was sent away stays outstanding until its node has
+// seen the record of a later answer. The same holds for a query that the policy has refused, or that has found nothing: every node would give that
+// answer.
 
 // isOutstanding reports whether this node has sent a relay away without its whole answer, and knows of no answer since.
 func isOutstanding(o *querylog.Outcome) bool {

@@ -16,7 +16,7 @@ const (
 // pacer makes a count give way to queries.
 type pacer struct {
 	hurries        bool          // it does not rest
-	awaited        *atomic.Int32 // nor does it while this is above 0; may be nil
+	awaited        *atomic.Int32 // the count does not rest while this is above 0; may be nil
 	step           time.Time     // when the present step began
 	worked, rested time.Duration
 }

@@ -72,7 +72,7 @@ func (j *joinedRelays) problemOfQuery(x *relay, q *adminv1.RelayQuery, all []*ad
 	case x.Stranger && q.GetStranger() && age < maxProblemAge && (x.Leases > 0 || age < maxTransientAge):
 		return adminv1.RelayProblem_STRANGER, q.GetFirstMs()
 	case x.Stranger && q.GetOutstanding() && end == adminv1.RelayQuery_CUT_OFF && age < maxProblemAge && len(j.roster.certificates) > 0: // a starting node closes before it sees the certificate
-	case x.Stranger, isNewInPolicy && (x.Leases == 0 || q.GetKind() == adminv1.RelayQuery_UDP): // it lacks nothing, or repeats its query by itself
+	case x.Stranger, isNewInPolicy && (x.Leases == 0 || q.GetKind() == adminv1.RelayQuery_UDP): // the relay lacks nothing, or asks again by itself
 		return 0, 0
 	case end == adminv1.RelayQuery_RUNNING:
 		return j.problemOfSubscription(q, all)
@@ -147,7 +147,7 @@ func failingSince(q *adminv1.RelayQuery, all []*adminv1.RelayQuery) int64 {
 	}
 	if q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION || slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool {
 		asksTheSame := q.GetType() == "" || o.GetType() == q.GetType()
-		if q.GetType() == diagnose.ByLink && diagnose.IsPartial(q) { // its other links, and its queries for changes, may get complete answers
+		if q.GetType() == diagnose.ByLink && diagnose.IsPartial(q) { // the relay's other queries may get complete answers
 			asksTheSame = asksTheSame && o.GetValue() == q.GetValue() && !diagnose.AsksForChanges(o)
 		}
 		return asksTheSame && o.GetEnd() == adminv1.RelayQuery_COMPLETE && o.GetLastMs() >= q.GetFirstMs()

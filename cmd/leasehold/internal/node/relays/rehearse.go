@@ -15,10 +15,10 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// A rehearsal works out what a relay would get now. The leases of a path are alike in all that a query or a rule can see, so the engine
-// judges one of each. That takes no walk, and a change of the policy counts at once.
+// A rehearsal works out what a relay would get now. No query or rule can distinguish the leases of one path, so the engine judges one lease of each
+// path. That needs no walk over all leases, and a change of the policy counts at once.
 
-// part is some leases of a census that an answer has all or none of: those of a path, or those without relay data on a link.
+// part is a set of leases that an answer contains completely or not at all. It is either one path, or the leases without relay data on one link.
 type part struct {
 	link binding.LinkID
 	path int // noPath: without relay data
@@ -58,7 +58,7 @@ func (c *census) judge(judge leasequery.Judge, p part) (isSelected, isPermitted 
 	return judge(c.table.Prefixes(p.link), &e)
 }
 
-// rehearse fills in the rehearsals of a relay whose leases are matched, and adds a problem for each that lacks leases.
+// rehearse fills in the rehearsals of a relay whose leases are matched. It adds a problem for each rehearsal that lacks leases.
 func (j *joinedRelays) rehearse(x *relay) {
 	if j.census == nil || j.census.isFull() {
 		return
@@ -85,13 +85,13 @@ func limits(stanza *leasequery.Requestor) bool {
 	return stanza == nil || stanza.Restricted != nil || len(stanza.QueryTypes) > 0
 }
 
-// rehearseFamily rehearses from each address of the relay. A lease is missing if one of them would not get it.
+// rehearseFamily rehearses from each address of the relay. A lease is missing if the query from any of these addresses would not get it.
 func (j *joinedRelays) rehearseFamily(x *relay, c *census, n int) *adminv1.Rehearsal {
 	own := x.families[n].parts(c)
 	out, missing, worst := &adminv1.Rehearsal{Ipv4: c.isIPv4}, map[part]bool{}, -1 // missing is true for a hidden part
 	for _, from := range j.addressesOf(x, c) {
 		asker, asked, stanza := x, own, j.stanzaFor(x, from)
-		if x.isGroup() && limits(stanza) { // each of its addresses is a relay, which needs only its own leases
+		if x.isGroup() && limits(stanza) { // each address of the group is a relay, and needs only its own leases
 			asker = j.roster.unnamedRelay(from)
 			j.matchLeases(asker)
 			asked = asker.families[n].parts(c)
@@ -123,7 +123,7 @@ func (j *joinedRelays) rehearseFamily(x *relay, c *census, n int) *adminv1.Rehea
 	return out
 }
 
-// findMissing returns the parts that a query would not get, with true for those that its stanza hides.
+// findMissing returns the parts that a query would not get. The value in the map is true if the query's stanza hides the part.
 func (j *joinedRelays) findMissing(c *census, query leasequery.Rehearsal, asked []part, getsAll bool) (missing map[part]bool, refusal string) {
 	var judge leasequery.Judge
 	switch {
@@ -147,8 +147,8 @@ func (j *joinedRelays) findMissing(c *census, query leasequery.Rehearsal, asked 
 	return missing, refusal
 }
 
-// addressesOf returns the addresses from which a relay asks in one family. A prefix stands for those of its addresses that leases or queries show.
-// DHCPv6 queries come from IPv4 addresses only if the relay has no others.
+// addressesOf returns the addresses from which a relay asks in one family. From a prefix, it uses the addresses that appear in leases or queries.
+// DHCPv6 queries come from IPv4 addresses only if the relay has no IPv6 address.
 func (j *joinedRelays) addressesOf(x *relay, c *census) (all []netip.Addr) {
 	prefixes := x.askingPrefixes()
 	hasIPv6 := slices.ContainsFunc(prefixes, isIPv6)
@@ -160,7 +160,7 @@ func (j *joinedRelays) addressesOf(x *relay, c *census) (all []netip.Addr) {
 		for _, s := range c.addressesIn(p) {
 			all = append(all, s.address)
 		}
-		if c.isIPv4 && x.isGroup() { // leases show no IPv4 relay, but each link has one
+		if c.isIPv4 && x.isGroup() { // leases show no IPv4 relay, but each link has a relay
 			for link := range c.index().links.Subnets(p) {
 				all = append(all, link.Addr().Next())
 			}

@@ -13,12 +13,12 @@ import (
 // freshLeases is how many of a link's newest leases must lack relay data. Single clients may reach the DHCP server without a relay.
 const freshLeases = 3
 
-// relayDataAges has what shows whether the newest leases of a link have relay data.
+// relayDataAges holds the times that show whether the newest leases of a link have relay data.
 type relayDataAges struct {
 	newestWith    binding.Time
 	newestWithout [freshLeases]binding.Time // ascending
-	source        uint16                    // of the newest lease without
-	lacksPrefixes bool                      // whether a delegated prefix has none
+	source        uint16                    // of the newest lease without relay data
+	lacksPrefixes bool                      // whether some delegated prefix has no relay data
 }
 
 func (a *relayDataAges) noteWithout(e *binding.Entry) {
@@ -83,7 +83,8 @@ func (j *joinedRelays) hasUnusedRelayID(r *config.Relay) bool {
 	return id != "" && len(j.census.byRelayID[id])+len(j.census.ipv4.byRelayID[id]) == 0
 }
 
-// relayOn returns a relay that has an address on a link, or nil. A prefix of the policy that covers the link says nothing.
+// relayOn returns a relay that has an address on a link, or nil. Only single addresses in the policy count, because a prefix does not show where a
+// relay is.
 func (r *roster) relayOn(link []netip.Prefix) *config.Relay {
 	for _, prefix := range link {
 		for inside, relay := range r.byAddress.Subnets(prefix) {

@@ -16,7 +16,7 @@ type roster struct {
 	byAddress     bart.Table[*config.Relay]
 	owners        map[string]string // relay names by relay-id
 	nobodyAllowed bool
-	certificates  map[string]string // of the stanzas that know their requestors by certificates: the first such name, by the stanza's name
+	certificates  map[string]string // by the name of a stanza that allows certificates: its first certificate name
 	answersIPv4   bool
 }
 

@@ -10,17 +10,17 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// sharingTime is how many milliseconds a lease may take from one server of a pair to the other.
+// sharingTime is how many milliseconds a lease may need to get from one server of a pair to the other.
 const sharingTime = 15_000
 
 // unsharedCount counts the leases that only one server of a pair has.
 type unsharedCount struct {
 	holders []*[256]*holderCount // by source and generation
 	found   []*adminv1.UnsharedLeases
-	hasAny  bool // whether some lease is at only one server, also a new one
+	hasAny  bool // whether some lease, even a new lease, is at only one server
 }
 
-// holderCount is the count for one server. UnsharedLeases is nil if that has no partner with leases of its own.
+// holderCount is the count for one server. UnsharedLeases is nil if the server has no partner with leases of its own.
 type holderCount struct {
 	*adminv1.UnsharedLeases
 	lastLink binding.LinkID

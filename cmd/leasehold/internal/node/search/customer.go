@@ -18,8 +18,8 @@ import (
 // A customer may have a DHCPv4 client and a DHCPv6 client, and the state does not link them. A search links them by their traits: the
 // identifiers that both have. Only this file decides who is one customer. Commands and the web page follow the relations in its answer.
 //
-// The device comes first: see byDevice. Only clients without such a partner are joined by their line: see byLine. In doubt, clients stay
-// apart, because a stranger on a customer's page is worse than a customer in two halves.
+// The device comes first: see byDevice. Clients that no device joins may be joined by their line: see byLine. In doubt, clients stay apart. A
+// stranger on a customer's page is worse than a customer who is shown as two.
 
 // maxClientsPerTrait is how many clients of one family may share a trait. A trait with more clients does not identify a customer. For
 // example, some devices leave the factory with the same MAC address.
@@ -34,7 +34,7 @@ const (
 	traitPort     = 'p' // the value is the relay-id with its length, then the interface-id or circuit-id; port names are unique only within one relay
 )
 
-// namesLine reports whether a trait is one of a line, and not of a device.
+// namesLine reports whether a trait identifies a line, and not a device.
 func namesLine(trait string) bool { return trait[0] == traitRemoteID || trait[0] == traitPort }
 
 // describeTrait returns a text for people, which says that two clients share the trait.
@@ -131,7 +131,7 @@ func lineOf(e *binding.Entry) line {
 	return out
 }
 
-// contradicts reports whether something that is known of both lines differs.
+// contradicts reports whether the two lines differ in a field that is known for both.
 func (l line) contradicts(o line) bool {
 	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
 	sameRelay := slices.ContainsFunc(l.relayIDs, func(id string) bool { return slices.Contains(o.relayIDs, id) })
@@ -141,14 +141,14 @@ func (l line) contradicts(o line) bool {
 // sharer is a client that has a trait.
 type sharer struct {
 	hit
-	line  *line // of its lease in force with the trait; nil if only ended leases have the trait
+	line  *line // the line of the client's lease in force with the trait; nil if only ended leases have the trait
 	shown bool  // whether it may be in the answer
 }
 
 // sharers are the clients that have one trait, by family. A list holds at most maxClientsPerTrait+1 clients.
 type sharers [2][]sharer
 
-// customerFinder finds the clients that are the same customers as the clients that a search has found.
+// customerFinder finds the other clients of the customers that a search has found.
 type customerFinder struct {
 	view    binding.View
 	relay   *admin.RelayLeases // if set, only the clients behind this relay are added
@@ -161,8 +161,8 @@ func newCustomerFinder(view binding.View, relay *admin.RelayLeases) *customerFin
 	return &customerFinder{view: view, relay: relay, traits: map[clientKey][]string{}, sharing: map[string]*sharers{}}
 }
 
-// collectTraits notes the traits of the clients that were found. It reports whether a scan is useful: the view has clients in the other address
-// family than a found client.
+// collectTraits notes the traits of the clients that were found. It reports whether a scan is useful. That needs a found client in one address
+// family, and any client in the other.
 func (x *customerFinder) collectTraits(found []hit) (needsScan bool) {
 	var exists [2]bool
 	for _, f := range []binding.Family{binding.IPv6, binding.IPv4} {
@@ -189,8 +189,8 @@ func (x *customerFinder) noteTraits(h hit) {
 	x.traits[h.key()] = own
 }
 
-// scan finds the clients that have the collected traits. If a line might join one of them, it reads the view again, because that client may
-// have another partner. It returns false if ctx ends first.
+// scan finds the clients that have the collected traits. A found client may have a neighbour on its line. Then scan reads the view again, because
+// the neighbour may have another partner. It returns false if ctx ends first.
 func (x *customerFinder) scan(ctx context.Context) (complete bool) {
 	if !x.findSharers(ctx) {
 		return false
@@ -231,7 +231,7 @@ func (x *customerFinder) findSharers(ctx context.Context) (complete bool) {
 	})
 }
 
-// join is clients of both families that a trait makes one customer.
+// join is a set of clients from both families that one trait makes one customer.
 type join struct {
 	sharers
 	trait string
@@ -248,8 +248,9 @@ func (x *customerFinder) byDevice(h hit) (joins []join) {
 	return joins
 }
 
-// neighbour returns the client of the other family that is alone with h on a line, and the traits that say so. Both must have a lease in force
-// there, and nothing may contradict it. There are no joins if h has a partner by its device, or several such neighbours.
+// neighbour returns the only client of the other family that shares a line with h, and the traits that show this. Both clients must have a lease in
+// force on that line, and their lines must not contradict each other. There are no joins if byDevice finds a partner for h, or if h has several
+// neighbours.
 func (x *customerFinder) neighbour(h hit) (other hit, joins []join) {
 	if len(x.byDevice(h)) > 0 {
 		return hit{}, nil
@@ -280,7 +281,7 @@ func (x *customerFinder) byLine(h hit) []join {
 	return joins
 }
 
-// joinsOf returns what makes h one customer with other clients, as far as these may be in the answer.
+// joinsOf returns the joins that make h one customer with other clients. It leaves out the clients that may not be in the answer.
 func (x *customerFinder) joinsOf(h hit) (joins []join) {
 	for _, j := range slices.Concat(x.byDevice(h), x.byLine(h)) {
 		for family, all := range j.sharers {
@@ -299,8 +300,8 @@ type relation struct {
 	reason     string
 }
 
-// selectCustomers returns the found clients of the first customers, followed by the other clients of these. The relations say which clients
-// belong together, and why. more is true if customers were left out.
+// selectCustomers selects the first customers, up to the limit most. It returns their found clients, followed by their other clients. The relations
+// say which clients belong together, and why. more is true if customers were left out.
 func (x *customerFinder) selectCustomers(found []hit, most int) (all []hit, relations []relation, more bool) {
 	var joins []join
 	var related []hit

@@ -163,7 +163,7 @@ func (h *hits) addSelected(field string, q binding.Query) (found bool) {
 	return found
 }
 
-// addByRelayID adds the clients whose relay has the text as its relay-id. The index also has those that have left that relay.
+// addByRelayID adds the clients whose relay has the text as its relay-id. The index also lists clients that have left that relay.
 func (h *hits) addByRelayID(t *searchtext.Text, family binding.Family) (found bool) {
 	var c binding.Client
 	m := newMatcher(t)

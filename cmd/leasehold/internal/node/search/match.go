@@ -23,7 +23,7 @@ type matcher struct {
 	*searchtext.Text
 	ascii       bool   // whether the text is all ASCII
 	name, lower []byte // buffers for a host name, and for a value in lower case
-	left        bool   // whether the current lease has ended, while its client has another. The client is no longer behind that lease's relay
+	left        bool   // the current lease has ended, and its client has another lease. So the client has left the ended lease's relay
 	best        match  // the best match in the current client
 }
 

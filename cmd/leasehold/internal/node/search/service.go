@@ -115,7 +115,7 @@ func (s *Service) Find(ctx context.Context, r *adminv1.FindRequest) (*adminv1.Fi
 
 // limits bound one answer.
 type limits struct {
-	customers int // a client whose related clients were not looked for counts as one
+	customers int // a client counts as a customer if its related clients were not looked for
 	hits      int // how many matching clients are enough to fill the answer
 	octets    int
 	exceeded  string // says that there are more
