@@ -58,7 +58,7 @@ func (s *Server) relayLeasesPage(r *request) (p *page) {
 	} else if len(found) == 0 {
 		return noSuchRelayPage(name)
 	}
-	// An older node ignores Relay. It needs a text that it can read, to give the answer that shows its age.
+	// An older node ignores Relay. But it needs a valid text, or it gives no answer from which we can see that it is too old.
 	forOldNode, _, _ := strings.Cut(cmp.Or(binding.FormatDUID(found[0].GetRelayId()), strings.Join(found[0].GetAddresses(), "/"), name), "/")
 	question := &adminv1.FindRequest{Relay: name, Text: forOldNode, Customers: !export, Export: export}
 	answer, failed := s.find(r, question)

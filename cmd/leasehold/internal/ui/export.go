@@ -8,7 +8,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// exportPage returns the page whose CSV has a row for each lease in force of the clients. It refuses an export that may lack leases.
+// exportPage returns a page for a CSV export, with one row for each lease in force of the clients. It refuses an export that may lack leases.
 func exportPage(clients []clientinfo.Client, answer *adminv1.FindResponse) *page {
 	const anyNumber = " To export any number of leases, use leasehold bindings --csv, with --link or --relay."
 	refuse := func(why string) *page {

@@ -61,7 +61,7 @@ func (s *Server) searchAt(r *request, words string) *page {
 	return p
 }
 
-// addHistory adds a table with the archive's leases for each question. It skips a client whose leases an earlier table has.
+// addHistory adds a table with the archive's leases for each question. It skips a client if an earlier table already shows its leases.
 func (s *Server) addHistory(r *request, p *page, questions []string) {
 	if s.cfg.History == "" {
 		return
@@ -91,7 +91,7 @@ func (s *Server) addHistory(r *request, p *page, questions []string) {
 	}
 }
 
-// historyNotes returns the remarks below a history. It only counts the gaps of sources that have none of its leases.
+// historyNotes returns the remarks below a history. If a source has no lease in the history, its gaps are only counted, and not listed.
 func historyNotes(a archive.Answer) []string {
 	ofOther := func(g archive.Gap) bool {
 		return g.Source != "" && !slices.ContainsFunc(a.Holders, func(h archive.Holder) bool { return h.Source == g.Source })
@@ -105,11 +105,12 @@ func historyNotes(a archive.Answer) []string {
 	return notes
 }
 
-// relayNamer returns a function that names the relay of an archived lease, by the list of relays and by the leases of the clients.
+// relayNamer returns a function that names the relay of an archived lease. The function uses the list of relays, and the present leases of the
+// clients.
 func relayNamer(r *request, clients []clientinfo.Client) func(archive.Holder) string {
 	names := &clientinfo.RelayNames{}
 	for _, x := range r.view.relays.relays {
-		if x.GetStranger() { // it may have asked by the relay-id of another
+		if x.GetStranger() { // a stranger may have asked by another relay's relay-id
 			continue
 		}
 		var prefixes []netip.Prefix
@@ -119,7 +120,7 @@ func relayNamer(r *request, clients []clientinfo.Client) func(archive.Holder) st
 		}
 		names.Add(x.GetName(), x.GetRelayId(), prefixes...)
 	}
-	current := map[string]string{} // by address or prefix. The archive lacks the relay's own address, by which the policy may know it
+	current := map[string]string{} // by address or prefix. The policy may know a relay only by its own address, which the archive lacks
 	for _, c := range clients {
 		for _, l := range c.InForce() {
 			current[l.Address+l.Prefix], _ = l.Through.Relay()

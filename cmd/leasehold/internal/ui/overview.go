@@ -83,7 +83,8 @@ func unknownSourcesSentence(o *adminv1.Overview) string {
 // cardRows is how many rows a card of the overview has at most.
 const cardRows = 5
 
-// newCard returns a card with at most cardRows rows, the worst first. It does not count the rest, because one row may stand for many relays.
+// newCard returns a card with at most cardRows rows, the worst first. The card shows no count of the other rows, because one row may summarize many
+// relays.
 func newCard(title, href, remark string, rows [][]cell) card {
 	if sortWorstFirst(rows); len(rows) > cardRows {
 		rows = append(rows[:cardRows-1], []cell{link("Show all", href), {}, {}})

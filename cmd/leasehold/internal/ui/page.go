@@ -45,7 +45,7 @@ type page struct {
 	Charts    []chart      `json:"charts,omitempty"`
 	Tables    []*table     `json:"tables,omitempty"`
 	Paths     []clientPath `json:"paths,omitempty"`       // of each client of a customer
-	Path      []card       `json:"path,omitempty"`        // the hops of the first
+	Path      []card       `json:"path,omitempty"`        // the hops of the first client
 	Split     []*table     `json:"more_tables,omitempty"` // a wide one and a narrow one, side by side
 
 	Clients []clientinfo.Client   `json:"clients,omitempty"` // as `leasehold find --json` prints them
@@ -187,7 +187,7 @@ func noAnswerPage(err error) *page {
 	return &page{Verdict: newVerdict(unknown, "The cluster does not answer", "Nothing is known about it now."), Findings: []finding{f}, status: http.StatusServiceUnavailable}
 }
 
-// failedPage returns the page for a call that has failed, although a node has sent the overview. Its findings give the reason.
+// failedPage returns the page for a call that has failed after a node has sent the overview. The overview's findings give the reason.
 func failedPage(r *request, err error) *page {
 	if refusesPage(err) {
 		return noAnswerPage(err)
@@ -210,7 +210,7 @@ func leaderlessSentence(o *adminv1.Overview) string {
 	return "The nodes that answer have no leader, so nothing here is up to date."
 }
 
-// doubtWithoutLeader is for pages whose counts come from one node's copy. Without a leader they are not green, and say why.
+// doubtWithoutLeader marks a page whose counts come from one node's copy. If the nodes have no leader, the page is not green, and says why.
 func (p *page) doubtWithoutLeader(r *request) {
 	if why := leaderlessSentence(r.view.overview); why != "" {
 		if p.Verdict.Lead = why; p.Verdict.State == good {
@@ -220,7 +220,7 @@ func (p *page) doubtWithoutLeader(r *request) {
 	}
 }
 
-// dropLinksTo removes the links of a page that lead to itself. Tables and findings are made for any page, and cannot know that.
+// dropLinksTo removes the links that lead to the page itself. Tables and findings are built for any page, and do not know on which page they are.
 func (p *page) dropLinksTo(r *request) {
 	own := strings.TrimSuffix(r.path+"?"+r.subject().Encode(), "?")
 	drop := func(c *cell) {

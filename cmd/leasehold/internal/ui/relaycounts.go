@@ -69,8 +69,8 @@ func (t relayCounts) silentSentence() string {
 	return formatCount(t.silent, "relay has", "relays have") + " not asked since " + formatClockTime(t.since) + ", when the nodes' records begin. Some relays ask only when they start."
 }
 
-// unknownSentence returns a sentence about the relays that are not known to be served. It returns "" if all relays are served, or wait
-// for a source: then the source is named.
+// unknownSentence returns a sentence about the relays that are not known to be served. It returns "" if each relay is served or waits for a source.
+// The page names such a source elsewhere.
 func (t relayCounts) unknownSentence(report *adminv1.RelayReport) string {
 	switch {
 	case t.known == 0:

@@ -50,7 +50,7 @@ func firstFailed(steps []diagnose.Step) int {
 	return slices.IndexFunc(steps, func(s diagnose.Step) bool { return s.State == diagnose.Failed })
 }
 
-// isRehearsed reports whether a step has failed in the rehearsal. The relay may never have asked, so nothing must say what it "gets".
+// isRehearsed reports whether a step has failed in the rehearsal. The relay may never have asked, so the page must not say what the relay "gets".
 func isRehearsed(r *adminv1.Relay, s diagnose.Step) bool {
 	return s.Finding == diagnose.RelayIncomplete && diagnose.ProblemOf(r, adminv1.RelayProblem_HIDDEN) != nil
 }
@@ -183,7 +183,7 @@ func unreachableNodesNote(report *adminv1.RelayReport) string {
 	return "No answer from " + strings.Join(names, ", ") + ": what was asked there is missing here."
 }
 
-// relayHandle returns what finds only this relay. Several relays outside the policy may have the name of one certificate.
+// relayHandle returns a name or an address that finds only this relay. Several relays outside the policy may share the name of one certificate.
 func relayHandle(x *adminv1.Relay) string {
 	if x.GetConfigured() {
 		return x.GetName()

@@ -112,7 +112,7 @@ func (s *Server) resultsPage(r *request, words string, answer *adminv1.FindRespo
 	customers := clientinfo.Customers(clientinfo.Present(answer))
 	isAsked := func(c clientinfo.Client) bool { return c.ID() == r.query.Get("duid") && c.Link == r.query.Get("link") }
 	if i := slices.IndexFunc(customers, func(c clientinfo.Customer) bool { return slices.ContainsFunc(c, isAsked) }); i >= 0 {
-		customers = customers[i : i+1] // a client may be on several links, and its id may be a part of others
+		customers = customers[i : i+1] // a client may be on several links, and other ids may contain its id
 	}
 	p := &page{Clients: slices.Concat(customers...)}
 	if r.format() == "csv" {
@@ -142,7 +142,7 @@ func (s *Server) resultsPage(r *request, words string, answer *adminv1.FindRespo
 	return p
 }
 
-// finishAnswer says what a node's answer may lack, also in the ticket, and offers its export.
+// finishAnswer adds notes on what a node's answer may lack, to the page and to the ticket. It also adds the link to the export.
 func (p *page) finishAnswer(r *request, answer *adminv1.FindResponse) {
 	var caveats []string
 	if why := answer.GetCutShort(); why != "" {
@@ -176,7 +176,7 @@ func searchLink(s string) cell {
 	return ident(s).withLink("search?q=" + url.QueryEscape(s))
 }
 
-// lineLink returns a link to the search for an identifier of a line, which may look like anything else.
+// lineLink returns a link to the search for an identifier of a line. The identifier is quoted, because it may look like any other search text.
 func lineLink(id string) cell {
 	if id == "" {
 		return cell{}
