@@ -51,7 +51,7 @@ func (p *pair) noteDeliveries() {
 	}
 }
 
-// noteGaps notes what an agent could not read between its last delivery and due. It cannot tell a lease whose end it has not read from a lost one
+// noteGaps notes what an agent could not read between its last delivery and due. If the agent has not read the end of a lease, that lease looks lost
 // (docs/ipv4.md, A source in doubt).
 func (s *server) noteGaps(due time.Time) {
 	p := s.pair
@@ -76,8 +76,8 @@ func (s *server) noteGaps(due time.Time) {
 	}
 }
 
-// hidesExpiry reports whether a delivered DHCPv6 lease has run out, and a cleanup has taken its rows before the agent could read that. It was
-// overdue, so for all that the cluster knows it was renewed and lost.
+// hidesExpiry reports whether a delivered DHCPv6 lease has run out, and a cleanup has removed its rows before the agent could read them. The lease
+// was overdue, so the cluster must assume that it may have been renewed and then lost.
 func (s *server) hidesExpiry(l *lease) bool {
 	wasDelivered := l.began.Before(s.delivered) && l.until.After(s.delivered)
 	return !s.pair.ipv4 && wasDelivered && !l.released && l.until.Before(s.cleaned)

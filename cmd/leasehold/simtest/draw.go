@@ -98,7 +98,7 @@ func faultKinds() map[string]func(drawing) fault {
 			return fault{[]string{"server1", "server2"}, []string{"stop agent1 agent2", "customers join 3"},
 				[]string{"kill dhcp1 dhcp2", "lose dhcp1", "lose dhcp2", "wait 10s", "start dhcp1 dhcp2 agent1 agent2"}}
 		},
-		"handed-on": func(d drawing) fault { // only the agent of one server sees the changes, and then only the other's runs
+		"handed-on": func(d drawing) fault { // only one server's agent sees the changes, and then only the other server's agent runs
 			_, first, dhcp := d.server()
 			second := map[string]string{"agent1": "agent2", "agent2": "agent1"}[first]
 			return fault{[]string{"server1", "server2"},

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// This file has all that the judges let pass, and says which excuse counts for which wrong answer. The files excuses_*.go have the conditions.
+// This file lists all wrong answers that the judges accept, and the excuse for each. The files excuses_*.go have the conditions.
 
-// excuse is a limit of a promise, which the manual states. Empty: there is none.
+// excuse is a limit of a promise. The manual states each such limit. An empty excuse means that there is none.
 type excuse string
 
 // Why a node may say less than it should.
@@ -44,10 +44,10 @@ const forgottenEnd excuse = "the cluster has forgotten the end of the lease, so 
 
 // excuseRefusal returns why a node may give routers nothing.
 func (w *world) excuseRefusal(n *node) excuse {
-	isolation := time.Since(n.lastComplete) // it has no end if the node has never been up to date
+	isolation := time.Since(n.lastComplete) // endless if the node has never been up to date
 	longest := w.settings.maxIsolation - time.Minute
 	switch {
-	case !n.worksSince(time.Now().Add(-bulkPatience)), n.disk.Load().full: // a full disk stops it
+	case !n.worksSince(time.Now().Add(-bulkPatience)), n.disk.Load().full: // a full disk stops the node
 		return nodeIsDown
 	case isolation > longest:
 		return isolated
@@ -67,7 +67,7 @@ func (w *world) excuseIncomplete(a *answer) excuse {
 		return slowDisk
 	case !p.isWatched():
 		return noLook
-	case !p.ipv4: // the rest is what a look needs, and only DHCPv4 answers wait for one
+	case !p.ipv4: // the cases below only hinder a look, and only DHCPv4 answers wait for a look
 		return ""
 	case w.isCutOffFromLeader(n):
 		return noMajority
@@ -96,7 +96,7 @@ func (p *pair) excuseLostLease(l *lease) excuse {
 	return ""
 }
 
-// excuseWithheldLease returns why an answer may lack a lease in use, if it does not say that there is none.
+// excuseWithheldLease returns why an answer may lack a lease in use. It excuses no answer that says "no lease".
 func (w *world) excuseWithheldLease(a *answer, l *lease) excuse {
 	p, n := a.pair, a.node
 	shown := n.witness[l].until
@@ -130,7 +130,7 @@ func (p *pair) excuseWrongLease(l *lease, h holder) excuse {
 	return p.excuseLostLease(l)
 }
 
-// excuseWrongTime returns why an answer may end a lease so much later than its server does.
+// excuseWrongTime returns why an answer may end a lease later than its server does, by the time late.
 func (p *pair) excuseWrongTime(l *lease, late time.Duration) excuse {
 	w := p.world
 	switch {

@@ -4,7 +4,8 @@ import "time"
 
 // This file says what wrong clocks may have done (docs/failures.md, Wrong clocks).
 
-// noteClocks marks each address that a server's wrong clock has dated or read, until both agents have delivered a later renewal.
+// noteClocks marks each address whose lease was dated or read by a server's wrong clock. The mark stays until both agents have delivered a later
+// renewal.
 func (p *pair) noteClocks() {
 	hasWrongClock := p.anyServer(func(s *server) bool { return s.computer.clockOffset() != 0 })
 	for _, l := range p.leases {
@@ -20,7 +21,7 @@ func (p *pair) noteClocks() {
 	}
 }
 
-// stampError returns by how much the clock was ahead that has dated the record; 0 for no record.
+// stampError returns how far ahead the server's clock was when it dated the record; 0 for no record.
 func (r record) stampError() time.Duration {
 	if r.lease == nil {
 		return 0
@@ -28,7 +29,8 @@ func (r record) stampError() time.Duration {
 	return seconds(r.stamp - r.renewed.Unix())
 }
 
-// noteReadAhead records how much too old the newest transaction of a lease looks by a server's clock, while the cluster does not have it.
+// noteReadAhead records by how much a server's clock overstates the age of a lease's newest transaction. It does so only while the cluster lacks
+// that transaction.
 func (p *pair) noteReadAhead(l *lease) {
 	for _, s := range p.servers {
 		if l.shownUntil.Add(roundingSlack).Before(l.until) && s.hasNewest(l) {
@@ -42,8 +44,8 @@ func (l *lease) wasReadAhead() bool {
 	return l.readAhead > 0 && time.Until(l.until) < l.readAhead+roundingSlack
 }
 
-// mayBeMisordered reports whether the cluster may have had to order the leases of an address by their wrong dates. A grant or a move that its
-// agent sees live needs no date.
+// mayBeMisordered reports whether the cluster may have had to order the leases of an address by their wrong dates. The cluster needs no date if an
+// agent sees the grant or the move as it happens.
 func (p *pair) mayBeMisordered(l *lease) bool {
 	return p.misdated[l.address] && !p.troubled.Before(l.moved.Add(-time.Second))
 }
@@ -71,7 +73,8 @@ func (p *pair) hasByLateClock(l *lease) bool {
 	})
 }
 
-// countWrongNodeClocks returns how many nodes have had a clock whose error cluster time may still be correcting: at most a minute, by a tenth.
+// countWrongNodeClocks returns how many nodes have a wrong clock, or had one so recently that cluster time may still be off. Cluster time corrects
+// an error of at most a minute, by running 10 % fast or slow.
 func (w *world) countWrongNodeClocks() (count int) {
 	for _, n := range w.nodes {
 		if n.computer.clockOffset() != 0 || time.Since(n.computer.clockSet) < 10*time.Minute+w.settings.lifetime {
@@ -83,8 +86,7 @@ func (w *world) countWrongNodeClocks() (count int) {
 
 func (w *world) hasHadWrongNodeClock() bool { return w.countWrongNodeClocks() > 0 }
 
-// mayEndEarly reports whether a node may already have ended a lease that lasts until t, because cluster time has followed a wrong clock
-// .
+// mayEndEarly reports whether a node may already have ended a lease that lasts until t, because cluster time has followed a wrong clock.
 func (w *world) mayEndEarly(t time.Time) bool {
 	var early time.Duration
 	switch w.countWrongNodeClocks() {
@@ -115,7 +117,7 @@ func (w *world) mayDriftBy(d time.Duration) bool {
 	return w.hasHadWrongNodeClock() && d < w.settings.lifetime/10+leaderStep
 }
 
-// mayHaveLostTimeSince reports whether all nodes were down since t, and their clocks may not have told them for how long.
+// mayHaveLostTimeSince reports whether all nodes were down at once after t, and wrong clocks may have hidden the length of that outage.
 func (w *world) mayHaveLostTimeSince(t time.Time) bool {
 	return w.hasHadWrongNodeClock() && w.allDown.After(t)
 }
@@ -134,7 +136,7 @@ func (n *node) ownClockError() time.Duration {
 	return 0
 }
 
-// takesForRunOut reports whether a node that has started alone may take a lease that lasts until t for run out.
+// takesForRunOut reports whether a node that has started alone may believe that a lease has run out. The lease lasts until t.
 func (n *node) takesForRunOut(t time.Time) bool {
 	return !t.IsZero() && n.ownClockError() > 0 && time.Until(t) < n.ownClockError()+roundingSlack
 }

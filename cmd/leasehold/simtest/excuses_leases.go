@@ -19,7 +19,8 @@ func (p *pair) noteGivenUp(leases ...*lease) {
 
 func (l *lease) isGivenUp() bool { return !l.givenUp.IsZero() }
 
-// isDeleted reports whether an operator has deleted a lease, or has said that its server does not count, and the cluster can know of no other copy.
+// isDeleted reports whether an operator has deleted a lease, or has put its server into maintenance. In both cases the cluster must know of no other
+// copy.
 func (l *lease) isDeleted() bool {
 	return (l.mayBeEnded && l.isGivenUp()) || l.isOnlyGrantedAgain()
 }
@@ -30,8 +31,8 @@ func (l *lease) isOnlyGrantedAgain() bool {
 	return s != nil && l.mayBeEnded && s.partner().records[l.address].lease != l && !s.hasDelivered(s.records[l.address].since)
 }
 
-// mayWithhold reports whether the node cannot tell if a client still uses an IPv4 lease: a server has dropped it without the client's word, and
-// no other copy has reached the node.
+// mayWithhold reports whether the node cannot know if a client still uses an IPv4 lease. That is so if a server has dropped the lease without a
+// release, and no other copy has reached the node.
 func (a *answer) mayWithhold(l *lease) bool {
 	p, n := a.pair, a.node
 	hasDeliveredCopy := func(s *server) bool {
@@ -39,7 +40,7 @@ func (a *answer) mayWithhold(l *lease) bool {
 		switch {
 		case r.lease != l:
 			return false
-		case a.ending == complete: // it has waited for a look at each server
+		case a.ending == complete: // the node has waited for a look at each server
 			return true
 		case !n.upToDate.covers(time.Now()) && n.lastComplete.Before(s.resumed):
 			return false
@@ -52,7 +53,8 @@ func (a *answer) mayWithhold(l *lease) bool {
 	return p.ipv4 && wasDropped && !p.anyServer(hasDeliveredCopy)
 }
 
-// mayPreferRival reports whether h is the other client of an address that was given twice, and may have the newest delivered transaction.
+// mayPreferRival reports whether the cluster may answer with h in place of l. That happens if the address was given twice, and h is the other
+// client, whose transaction may be the newest that was delivered.
 func (p *pair) mayPreferRival(l *lease, h holder) bool {
 	if l.rival == nil || h.client != l.rival.client {
 		return false
@@ -65,7 +67,7 @@ func (p *pair) agreesOn(l *lease) bool {
 	return !p.anyServer(func(s *server) bool { return !s.hasNewest(l) || !s.hasDelivered(s.records[l.address].written) })
 }
 
-// mayBeAtAbsentServer reports whether the cluster cannot know that a server lacks a released lease, because it had no word of that server.
+// mayBeAtAbsentServer reports whether the cluster must assume that a server still has a released lease, because it had no news from that server.
 func (p *pair) mayBeAtAbsentServer(l *lease) bool {
 	return p.anyServer(func(s *server) bool {
 		isUnread := !p.ipv4 && !s.proves()
@@ -86,7 +88,7 @@ func (l *lease) isRemovedEverywhere() bool {
 	return true
 }
 
-// longestTransit returns for how long the report of a transaction at t may have been on its way. Its lease may last that much longer
+// longestTransit returns for how long the report of a transaction at t may have been on its way. In the cluster, the lease may last that much longer
 // (docs/lease-ends.md).
 func (p *pair) longestTransit(t time.Time) time.Duration {
 	arrived := t.Add(failover)

@@ -15,7 +15,7 @@ func (s *server) proves() bool {
 	return hasFile && s.writesFile() && agent.served.hasLasted(bulkPatience) && (s.pair.dhcpd || hasListed)
 }
 
-// isWatched reports whether the agents can look whose word a "no" needs. In DHCPv6 one is enough (docs/failures.md, While no agent watches).
+// isWatched reports whether all agents that a "no" depends on can look. In DHCPv6 one agent is enough (docs/failures.md, While no agent watches).
 func (p *pair) isWatched() bool {
 	if !p.ipv4 {
 		return p.anyServer(func(s *server) bool { return s.proves() && !s.inMaintenance })
@@ -31,7 +31,8 @@ func (w *world) isCutOffFromLeader(n *node) bool {
 // isTooSlowForUDP reports whether a node may need longer to catch up than a query over UDP waits (docs/failures.md, disks are slow).
 func (n *node) isTooSlowForUDP() bool { return n.disk.Load().delay > slowestDisk/2 }
 
-// mayHaveLostData reports whether clients may still use leases or renewals that a server has lost unread, for all that the agents can tell.
+// mayHaveLostData reports whether the agents must assume that a server has lost leases or renewals before they read them. Clients may still use such
+// leases.
 func (p *pair) mayHaveLostData() bool {
 	longest := p.world.settings.lifetime + lateExpiry
 	if p.ipv4 {

@@ -120,7 +120,7 @@ func (a *answer) String() string {
 	return fmt.Sprintf("%s's %s answer", a.node.name, a.ending)
 }
 
-// isCurrent reports whether the node claims that the answer has all that the cluster has.
+// isCurrent reports whether the node claims that the answer is as complete as the cluster's data.
 func (a *answer) isCurrent() bool { return a.ending == complete || a.ending == unwatched }
 
 // denies reports whether the answer says that there is no lease at all.

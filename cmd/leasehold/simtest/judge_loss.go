@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// The servers may lose a DHCPv4 lease that no agent has read. Nobody can answer for it, but the cluster must not call its address free if the
-// agents can see that data is missing (docs/ipv4.md, A source in doubt). This file decides that from what they could read.
+// The servers may lose a DHCPv4 lease that no agent has read. No node can then return that lease. But if the agents can see that data is missing,
+// the cluster must not call the address free (docs/ipv4.md, A source in doubt). This file decides whether the agents could see the loss.
 
-// noteVisibleLosses marks the leases that were lost together with a lease which the cluster has, and which the servers still lack when all
-// agents have listed them again.
+// noteVisibleLosses marks the lost leases whose loss the agents can see. A loss is visible if it also took a lease that the cluster has. The servers
+// must still lack that second lease after all agents have listed their leases again.
 func (p *pair) noteVisibleLosses() {
 	if !p.ipv4 || p.anyServer(func(s *server) bool { return !s.proves() || !s.hasDelivered(s.lost) }) {
 		return
@@ -22,7 +22,8 @@ func (p *pair) noteVisibleLosses() {
 	}
 }
 
-// isPlainlyMissing reports whether the cluster must have the newest transaction of a lease in use, and no server has it or has ended it.
+// isPlainlyMissing reports whether a lease in use is visibly missing. The cluster must have its newest transaction, but no server has that
+// transaction, and no server has ended the lease.
 func (p *pair) isPlainlyMissing(l *lease) bool {
 	isDelivered := l.renewalDue.After(l.renewed) && p.world.recovered.Before(l.renewed)
 	isRightlyDated := !p.hadWrongClockSince(l.renewed.Add(-p.world.settings.lifetime)) && !p.world.mayEndEarly(l.until)
@@ -30,7 +31,7 @@ func (p *pair) isPlainlyMissing(l *lease) bool {
 	return l.inUse() && isDelivered && isRightlyDated && !l.mayBeEnded && !isAtAServer
 }
 
-// owesDoubt reports whether an answer must not deny a lease that the servers have lost. The doubt may end if they get other data again.
+// owesDoubt reports whether an answer must not deny a lease that the servers have lost. The doubt may end if a server's data is replaced again.
 func (p *pair) owesDoubt(l *lease, asked time.Time) bool {
 	isSeen := l.isGivenUp() && l.lossSeen.After(l.givenUp) && l.lossSeen.Before(asked)
 	mayBeBack := p.anyServer(func(s *server) bool { return s.wentBack.After(l.lossSeen) })

@@ -160,8 +160,8 @@ func (s *server) wipe() {
 	s.pair.noteGivenUp(s.pair.leases...)
 }
 
-// noteAgentStart notes which releases a new agent cannot tell from a loss: those that the lease file no longer shows (docs/lease-ends.md,
-// If a lease is missing in a resync).
+// noteAgentStart notes which releases look like a loss to a new agent. These are the releases that the lease file no longer shows
+// (docs/lease-ends.md, If a lease is missing in a resync).
 func (s *server) noteAgentStart() {
 	for _, l := range s.pair.leases {
 		isNextLease := func(next *lease) bool { return next.address == l.address && next.client > l.client }
