@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// convertIfOld converts a data directory from below fsm.FloorLevel, if the node is its cluster's only member. Other nodes refuse such data,
-// because each would come to another state: see fsm.ErrOld.
+// convertIfOld converts a data directory from below fsm.FloorLevel, if the node is its cluster's only member. In a larger cluster a node refuses
+// such data, because each member would reach a different state: see fsm.ErrOld.
 func convertIfOld(cfg Config, log *slog.Logger) error {
 	plan, err := storage.ReadRecoveryPlan(cfg.DataDir)
 	if err != nil {
@@ -41,7 +41,7 @@ func convertIfOld(cfg Config, log *slog.Logger) error {
 func checkFormat(dir string, log *slog.Logger) (isOld bool, err error) {
 	old := storage.CheckFormat(dir)
 	if !errors.Is(old, fsm.ErrOld) {
-		return false, nil // the start reports damage, with its cure
+		return false, nil // the start will report any damage, and its cure
 	}
 	id, st, err := storage.OpenReadOnly(dir, log)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 type RelayLeases struct {
 	Count uint64
 	Links []binding.LinkID // the links that have them, sorted
-	// Has reports whether an entry on a link is one of them. Only one goroutine at a time may call it.
+	// Has reports whether an entry on a link is one of these leases. Only one goroutine at a time may call it.
 	Has func(binding.LinkID, *binding.Entry) bool
 }
 

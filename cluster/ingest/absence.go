@@ -22,8 +22,8 @@ const NoAgent = "no-agent"
 // agentGrace is how long a source may have no agent before that is trouble: agents restart, and reconnect after a change of leaders.
 const agentGrace = 30 * time.Second
 
-// agentRestart replaces agentGrace for the problem listed in the reports, if this leader saw the agent disconnect: then a change of leaders
-// cannot be the cause. It is longer than a restart under the agent's unit, and ends before the watch of the source.
+// agentRestart replaces agentGrace for the problem listed in the reports, if this leader saw the agent disconnect. In that case a change of leaders
+// cannot be the cause. The time is longer than a restart by the agent's unit, and shorter than the watch of the source.
 const agentRestart = 3 * time.Second
 
 // absence records that a source has no connected agent.
@@ -105,8 +105,8 @@ func (r *reports) noteSilence(ages map[string]time.Duration, leads bool) {
 	}
 }
 
-// abandoned returns the sources that had agents, of which none is connected, with the names of these agents; nil if this node
-// does not lead.
+// abandoned returns the sources that had agents and now have no connected agent. Each comes with the names of its agents. The result is nil if this
+// node does not lead.
 func (s *Service) abandoned() map[string][]string {
 	if leader, known := forward.Leader(s.node); !known || leader != "" {
 		return nil
@@ -130,7 +130,7 @@ func (s *Service) abandoned() map[string][]string {
 	return out
 }
 
-// countsAgent reports whether a source has an agent that is not retired, also one that is away or in maintenance.
+// countsAgent reports whether a source has an agent that is not retired. An agent that is away or in maintenance counts too.
 func (s *Service) countsAgent(source string) bool {
 	v := s.sessions.View()
 	defer v.Release()

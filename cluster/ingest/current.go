@@ -12,9 +12,9 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// After an outage the leader waits until the agents have reported which leases were renewed meanwhile (cluster.Deps.Feeders). An agent
-// proves that by a look. Of one that answers no Look, the leader assumes it when the agent has sent nothing for
-// quietTime, or when its newest change happened less than recentChange ago: a busy server always has something to send.
+// After an outage the leader waits until the agents have reported which leases were renewed meanwhile (cluster.Deps.Feeders). An agent proves that
+// by a look. Some agents answer no Look. Such an agent counts as up to date when it has sent nothing for quietTime. It also does when its newest
+// change happened less than recentChange ago, because a busy server always has something to send.
 //
 // Some agents only send a full list of all leases from time to time. Such an agent may have waited for the cluster in the middle of a list.
 // What it had listed by then is old, and only its next list has the renewals. So a batch that the agent held for longer than heldLong
@@ -162,8 +162,8 @@ func (s *localSessions) has(source string) bool {
 }
 
 // Feeders implements cluster.Deps.Feeders on the leader. The result "connected" is true if an agent of the source has a session. The result
-// "current" is true if, in addition, all connected agents have sent all changes that they know of. The agent of a server in maintenance
-// does not count. Nor does one that cannot read its server, unless awaitsAgents.
+// "current" is true if, in addition, all connected agents have sent all changes that they know of. The agent of a server in maintenance does not
+// count. An agent that cannot read its server counts only if awaitsAgents is true.
 //
 // awaitsAgents says that the leader still waits for agents to connect, after an outage. Then "current" is false until all known agents of
 // the source have a session. The reason is that only one DHCP server of a pair may know of a renewal.

@@ -36,7 +36,7 @@ type comparer interface {
 // partnerDown is Kea's name for the state in which a server of a pair serves alone.
 const partnerDown = "partner-down"
 
-// away reports whether an agent cannot read its server now. Other programs need not say so: then any trouble counts.
+// away reports whether an agent cannot read its server now. Other feeders need not report that, so for them any trouble counts.
 func away(r *ingestv1.Report) bool { return r.GetAway() || r.Away == nil && r.GetTrouble() != "" }
 
 // unpaired reports whether an agent's server is known to be in no pair. A server that is away reports no state, but stays in its pair.

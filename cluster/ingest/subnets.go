@@ -19,7 +19,7 @@ type subnets struct {
 	changed time.Time
 }
 
-// takeSubnets moves the subnets out of a report. They come only when they change, and are too many to copy with each report.
+// takeSubnets moves the subnets out of a report. An agent sends them only when they change. They are too many to copy with each report.
 func takeSubnets(r *ingestv1.Report, now time.Time) subnets {
 	names := r.GetSubnets().GetNames()
 	s := subnets{changed: now.Add(-time.Duration(min(r.GetSubnets().GetAgeMs(), uint64(subnetsGrace.Milliseconds()))) * time.Millisecond)}
@@ -31,8 +31,8 @@ func takeSubnets(r *ingestv1.Report, now time.Time) subnets {
 	return s
 }
 
-// SubnetsBeyond returns the subnets, subnet ids and pools that this agent's server has, and that its partner has lacked for some time.
-// It returns nil if the other agent is not that of its partner.
+// SubnetsBeyond returns the subnets, subnet ids and pools that this agent's server has, and that its partner has lacked for some time. It returns
+// nil if the report "other" is not from the partner's agent.
 func (r *Report) SubnetsBeyond(other *Report, now time.Time) (names []string) {
 	isKnown := func(x *Report) bool {
 		isWhole := !slices.ContainsFunc(x.Report.GetProblems(), func(p *ingestv1.Problem) bool { return p.GetCode() == ingestv1.ProblemSkipped })

@@ -25,7 +25,7 @@ func (t *Transport) deposed(term uint64) bool {
 	return current != nil && (*current)() > term
 }
 
-// fromDeposed reports whether a message shows that its sender has entries of its successor. It would damage the log.
+// fromDeposed reports whether a message comes from a deposed leader that has entries of a later leader. Such a message would damage the log.
 func fromDeposed(req *raft.AppendEntriesRequest) bool {
 	n := len(req.Entries)
 	return req.PrevLogTerm > req.Term || n > 0 && req.Entries[n-1].Term > req.Term

@@ -23,8 +23,8 @@ func (l *Leader) raiseLevel(ctx context.Context) {
 	}
 }
 
-// reachFloor ends the prologue of a new cluster's log, before anything else is proposed. It takes the highest level that all members read. If
-// one does not answer, it takes the floor, which every founder reads. false: the term ended first.
+// reachFloor ends the prologue of a new cluster's log, before anything else is proposed. It chooses the highest level that all members read. If a
+// member does not answer, it chooses the floor, which every founder reads. It returns false if the term ends first.
 func (t *term) reachFloor(ctx context.Context) bool {
 	for t.sm.Level() < fsm.FloorLevel {
 		if t.raiseOnce(ctx) == nil {

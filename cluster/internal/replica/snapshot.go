@@ -70,7 +70,7 @@ func openSnapshot(future raft.SnapshotFuture) (io.ReadCloser, error) {
 const longestSnapshotWait = time.Minute
 
 // SnapshotByBytes takes a snapshot when the log has grown by enough octets (see Config.SnapshotBytes). Raft itself counts only entries.
-// It also takes one after the format level has risen: see fsm.FSM.RaisedAt.
+// SnapshotByBytes also takes a snapshot after the format level has risen: see fsm.FSM.RaisedAt.
 func (rep *Replica) SnapshotByBytes(ctx context.Context) {
 	for wait := time.Second; routine.Pause(ctx, wait); {
 		due, err := rep.storage.SnapshotDue(rep.cfg.SnapshotBytes)

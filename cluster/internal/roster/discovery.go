@@ -97,8 +97,8 @@ func (ro *Roster) unheard() (out []string) {
 	return out
 }
 
-// named returns those of founded that are at the addresses in cluster.join. others reports whether cluster.join has an address of another
-// node. It returns all of founded if only an unidentified node answers there.
+// named returns the nodes in founded that are at the addresses in cluster.join. If only an unidentified node answers at these addresses, it returns
+// all nodes in founded. others reports whether cluster.join has an address of another node.
 func (ro *Roster) named(founded []clustered) (named []clustered, others bool) {
 	at, hidden := map[string]bool{}, false
 	for _, seed := range ro.discovery.Seeds() {

@@ -61,8 +61,9 @@ func OpenReadOnly(dir string, logger *slog.Logger) (Identity, *Storage, error) {
 	return id, s, nil
 }
 
-// dropFirstEntry deletes entry 1 if a snapshot has replaced it. A leader then sends an empty node the snapshot, and not the whole log, whose
-// beginning may be from below fsm.FloorLevel. Only an older release writes such entries, so once at the start is enough.
+// dropFirstEntry deletes entry 1 if a snapshot has replaced it. A leader then sends the snapshot to an empty node, in place of the whole log. That
+// matters because the log may begin with entries from below fsm.FloorLevel. Only an older release writes such entries, so one call at the start is
+// enough.
 func (s *Storage) dropFirstEntry() error {
 	first, err := s.bolt.FirstIndex()
 	if err != nil {

@@ -34,7 +34,7 @@ type LostMember struct {
 	GRPCAddress string `json:"grpc_address"`
 }
 
-// IsConversion reports whether a node has begun this by itself, to convert the data of an older release.
+// IsConversion reports whether a node has begun this recovery by itself, to convert the data of an older release.
 func (p *RecoveryPlan) IsConversion() bool { return p.NewID == p.OldID }
 
 // Servers is the recovered cluster's membership.

@@ -186,8 +186,8 @@ func (s *Storage) beginReplay(snapshot uint64) error {
 	return nil
 }
 
-// SnapshotDue reports whether the log has grown so much since the newest snapshot that it is time for another: by as many octets
-// as that had before its compression, within bounds. So a node replays about as much as it restores, and spends little time on snapshots.
+// SnapshotDue reports whether the log has grown enough for a new snapshot. Within bounds, the log must have grown by the uncompressed size of the
+// newest snapshot. So a node replays about as much as it restores, and spends little time on snapshots.
 func (s *Storage) SnapshotDue(most int64) (bool, error) {
 	grown := s.log.bytes.Load()
 	if s.snapshots.damaged.Load() {
