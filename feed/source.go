@@ -39,8 +39,8 @@ type Sink interface {
 	// failure of any minority of the nodes. The channel stays open while the cluster is unreachable. If the agent restarts Run, the channel is
 	// never closed. So the caller must also wait for ctx.Done.
 	Receipt(ctx context.Context) (<-chan struct{}, error)
-	// UnhurriedReceipt is like Receipt, but renewals may still wait. It serves a source that keeps its changes until they are acknowledged,
-	// although nobody waits for that: Receipt would send each renewal alone.
+	// UnhurriedReceipt is like Receipt, but renewals may still wait. It serves a source that keeps its changes until they are acknowledged, but is
+	// in no hurry. With Receipt, each renewal would be sent alone.
 	UnhurriedReceipt(ctx context.Context) (<-chan struct{}, error)
 	// HoldsRenewals reports whether the last flush has not been sent yet. Then it is no reason to delay the next.
 	HoldsRenewals() bool

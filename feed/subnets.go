@@ -48,7 +48,7 @@ func (s *subnets) note(c *ingestv1.Change) {
 	for _, p := range append(binding.FormatPools(pools), l.GetAddressPools()...) {
 		names = append(names, "pool "+p)
 	}
-	for _, id := range l.GetNames() { // Kea refuses a lease of its partner with an id that it does not have for that subnet
+	for _, id := range l.GetNames() { // Kea refuses a partner's lease if the subnet id differs from its own
 		names = append(names, "subnet id "+id+" for "+slices.Min(l.GetPrefixes()))
 	}
 	s.byLabel[l.GetLabel()] = names

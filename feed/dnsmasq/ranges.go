@@ -59,7 +59,7 @@ func readConfig(path string) (*configReader, error) {
 		return r, r.unread[0]
 	}
 	if len(r.unread) > 0 {
-		r.longest = 0 // that part may have longer leases
+		r.longest = 0 // the unread part may have longer leases
 	}
 	if len(r.links) == 0 {
 		return r, fmt.Errorf("%s has no dhcp-range of IPv4 (if dnsmasq is started with --conf-dir, name that folder)", path)

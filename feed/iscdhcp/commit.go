@@ -18,7 +18,7 @@ type commitBlock struct {
 	others      map[string]bool // its other statements
 }
 
-// lacksPartOf reports whether the site loses a statement of its own if b runs in place of other.
+// lacksPartOf reports whether b lacks one of the site's own statements in other. That statement is lost if b runs in place of other.
 func (b *commitBlock) lacksPartOf(other *commitBlock) bool {
 	for text := range other.others {
 		if !b.others[text] {
@@ -50,7 +50,7 @@ type commits struct {
 	variables []Variable
 	scopes    []*configScope // the first is the whole configuration
 	hasOurs   bool           // some statement sets a Variable
-	isLoose   bool           // one of them is in no block, so no block can replace it
+	isLoose   bool           // such a statement is outside all blocks, so no block can replace it
 	at        commitPosition
 }
 
@@ -145,8 +145,8 @@ func (l *commitLosses) addNoRelayData(cause, name string) {
 	}
 }
 
-// judge notes what is lost where chain applies; ofPools has what the chain of a class or host replaces too. The blocks that can run are the last
-// one without a condition, and those after it.
+// judge notes which statements are lost in the scope where chain applies. For a class or host, ofPools has the pools' blocks, which chain also
+// replaces. dhcpd may run the last block without a condition, or any block after it.
 func (l *commitLosses) judge(name string, chain, ofPools []*commitBlock) {
 	first := len(chain) - 1
 	for first >= 0 && chain[first].conditional {
@@ -172,8 +172,8 @@ func (l *commitLosses) judge(name string, chain, ofPools []*commitBlock) {
 	}
 }
 
-// check returns an error that names where dhcpd records no relay data, and one for each block that replaces statements of the site's own.
-// isWhole is false if a part of the configuration could not be read.
+// check returns an error for each block that replaces the site's own statements. A further error names where dhcpd records no relay data. isWhole is
+// false if a part of the configuration could not be read.
 func (c *commits) check(isWhole bool) (replaced []error, noRelayData error) {
 	l := commitLosses{places: map[string][]string{}, seen: map[any]bool{}}
 	var ofPools []*commitBlock

@@ -90,8 +90,8 @@ func (g grants) classify(l *lease, first bool, now int64) {
 		before.hasExpired = true
 		g[v.Address] = before
 	}
-	// The partner of the server at which an operator has released a lease writes only this block. It looks the same if that server's clock is
-	// ahead, but then that server reports no end, and the lease stays.
+	// If an operator releases a lease at one server, the partner writes only this block. The block looks the same if the first server's clock is
+	// ahead. But then the first server reports no end, and the lease stays.
 	isFreedByPartner := l.status == free && !before.hasExpired && v.starts == before.starts && l.ends == before.ends && now < l.ends && l.ends < v.tsfp
 	isCutByOperator := (l.status == released && l.ends == before.ends) || (l.status == expired && l.ends < before.ends)
 	endedByOperator := l.status == deleted || l.ends == 0 || isCutByOperator || isFreedByPartner

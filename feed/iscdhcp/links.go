@@ -66,7 +66,7 @@ func readConfigOf(path string, family ingestv1.Family, variables []Variable, wat
 		c.skipped = append(replaced, c.skipped...)
 		return c, nil
 	case len(c.v4.Prefixes) > 0 && family != ipv6:
-		if len(c.unread) > 0 { // that part may have fixed addresses in any range, and any setting of a pair
+		if len(c.unread) > 0 { // the unread part may have fixed addresses in any range, and any setting of a pair
 			c.v4.Ranges, c.failover.autoPartnerDown = nil, true
 		}
 		c.v4.unusable = c.v4.Skipped

@@ -29,8 +29,8 @@ func NewReader(r io.Reader) io.Reader {
 	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
 }
 
-// CheckBeginning returns ErrUnmarked or ErrLineEnds for a text that begins like this. Such a text could pass for one long comment, and so for a
-// file without leases.
+// CheckBeginning returns ErrUnmarked or ErrLineEnds if the beginning of a text shows that fault. Such a text could look like one long comment, and
+// so like a file without leases.
 func CheckBeginning(text []byte) error {
 	if len(text) >= 2 && (text[0] == 0) != (text[1] == 0) { // an ASCII character in UTF-16
 		return ErrUnmarked

@@ -16,7 +16,7 @@ func serverRuns(program string, ipv4 bool, path string) bool {
 		return dhcpdRuns(ipv4)
 	}
 	users := serverUsers(ipv4)
-	var file unix.Stat_t // a container may hide the process. The file's owner is the server too, unless that is root
+	var file unix.Stat_t // a container may hide the process. The file's owner also counts as the server, unless the owner is root
 	return len(users) > 0 && (unix.Stat(path, &file) == nil && file.Uid != 0 && slices.Contains(users, fmt.Sprint(file.Uid)) || runsHere(program))
 }
 

@@ -99,9 +99,9 @@ func (r *Record) DecideMemory(derived uint64) uint64 {
 	return derived ^ r.drawn
 }
 
-// DecideLost returns the Lost of a resync that begins now, and that EndResync will end. A loss that is noted later belongs to the next one. An
-// acknowledged loss is not reported again, because that would bring back a doubt that the operator has ended. paired matters only for
-// LostIfAlone and LostIfPaired.
+// DecideLost returns the Lost of a resync that begins now, and that EndResync will end. A loss that is noted later belongs to the next resync. An
+// acknowledged loss is not reported again, because that would bring back a doubt that the operator has ended. paired matters only for LostIfAlone
+// and LostIfPaired.
 func (r *Record) DecideLost(paired bool) bool {
 	r.losses = slices.DeleteFunc(r.losses, func(l report) bool { return (paired && l.kind == LostIfAlone) || l.isAcknowledged() })
 	lost := false

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// When an epoch ends, its unacknowledged batches are dropped, and a recovered cluster may lack acknowledged ones too. The next resync makes up
-// for both, unless the server has lost those leases meanwhile. Only the agent can notice that. A new Memory alone does not show it, because Kea
-// gets one at each restart or cleanup. So the Record compares the leases.
+// When an epoch ends, its unacknowledged batches are dropped, and a recovered cluster may lack acknowledged ones too. The next resync repairs both
+// cases, unless the server has lost those leases meanwhile. Only the agent can notice that. A new Memory alone does not show it, because Kea gets
+// one at each restart or cleanup. So the Record compares the leases.
 
 // ageSlack is by how much the times of one lease may differ, because servers count whole seconds.
 const ageSlack = 2 * time.Second
@@ -37,7 +37,7 @@ type undeliveredLease struct {
 	memory uint64
 }
 
-// NoteUndelivered takes a change that the cluster may lack, with the Memory under which it was sent. Call it in the order of the changes.
+// NoteUndelivered records a change that the cluster may lack, and the Memory under which the change was sent. Call it in the order of the changes.
 func (r *Record) NoteUndelivered(key netip.Prefix, v Version, memory uint64) {
 	r.NoteSent(key, v)
 	if _, hasNewer := r.undelivered.leases[key]; v.Valid == 0 || hasNewer {

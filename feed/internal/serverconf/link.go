@@ -20,7 +20,7 @@ const (
 func Fit(l *binding.Link) (skipped []error, ok bool) {
 	limit := func(has, most int, what, effect string) int {
 		if has > most {
-			l.Complete = false // the rest no longer covers every lease
+			l.Complete = false // the remaining parts no longer cover every lease
 			skipped = append(skipped, fmt.Errorf("%s has %d %s, and the limit is %d: %s (split it)", l.Label, has, what, most, effect))
 		}
 		return min(has, most)

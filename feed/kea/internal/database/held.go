@@ -8,9 +8,9 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
 
-// Two agents of one database send the same changes, and one of them is later. Its end of a lease must not end the next lease of that address, which
-// the other agent has sent already. The cluster applies an end only to the ended transaction and older ones. But
-// Kea's times are whole seconds, so that fails if a lease, its end and the next lease come within moments.
+// Two agents of one database send the same changes, and one agent is slower. When the slower agent sends an end, the other agent may already have
+// sent the next lease of that address. The end must not end that next lease. The cluster applies an end only to the ended transaction and older
+// ones. But Kea's times are whole seconds, so that fails if a lease, its end and the next lease come within moments.
 //
 // The end of such a young lease is held. If the next lease comes meanwhile, it takes the place of the end. Otherwise the end is sent after a
 // look, and is dated so early that each lease after that look is newer.

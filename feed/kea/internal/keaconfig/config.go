@@ -79,8 +79,8 @@ func OpenConfig(path string) (*FlatConfig, error) {
 // OnlyLinks is the effect of an included file that cannot be read, if there are OtherLinks.
 const OnlyLinks = "a part of Kea's configuration cannot be read, so its links are missing, no link is removed, no IPv4 address is called unassigned, and Kea's settings are not checked"
 
-// OtherLinks returns the links that are known although Flatten could not read an included file. Nothing else of such a text may be used: the
-// file may have Kea's partner or database. f may be nil.
+// OtherLinks returns the links that are known although Flatten could not read an included file. Nothing else in f may be used, because the unread
+// file may name Kea's partner or database. f may be nil.
 func (f *FlatConfig) OtherLinks() []binding.Link {
 	if f == nil || f.unread == nil {
 		return nil
@@ -368,8 +368,8 @@ func (c *configReader) addLink(at int, label, title string, relays []netip.Addr,
 	return nil
 }
 
-// decodeName returns a name as UTF-8. Kea's strings are octets: it reads and writes \u00fc as the octet 0xfc. Where these are not UTF-8, each
-// stands for the character that it means in JSON.
+// decodeName returns a name as UTF-8. Kea's strings are octets: it reads and writes \u00fc as the octet 0xfc. If the name is not valid UTF-8, each
+// octet becomes the character with the same number.
 func decodeName(name []byte) string {
 	if utf8.Valid(name) {
 		return string(name)

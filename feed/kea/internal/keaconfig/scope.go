@@ -15,7 +15,7 @@ const (
 	on
 )
 
-// scope has the settings of the server, of a shared network or of a subnet. Where one is unset, that of the scope around it is in effect.
+// scope has the settings of the server, of a shared network or of a subnet. An unset setting is inherited from the enclosing scope.
 type scope struct {
 	name              string // of a shared network, or the prefix of a subnet
 	subnet            bool

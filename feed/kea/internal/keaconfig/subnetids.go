@@ -15,7 +15,7 @@ type Subnet struct {
 	ID     []byte // as text; empty if the configuration gives none
 
 	ranges []binding.Range
-	twin   *Subnet // an earlier one with the same prefix. Kea takes 192.0.2.0/24 and 192.0.2.1/24 for two
+	twin   *Subnet // an earlier subnet with the same prefix. For Kea, 192.0.2.0/24 and 192.0.2.1/24 are two subnets
 }
 
 // SubnetIndex finds the subnet in which Kea would have a lease.
@@ -67,8 +67,8 @@ func (x *SubnetIndex) HasOtherLength(p netip.Prefix) bool {
 	return length != 0 && length != p.Bits()
 }
 
-// OfDelegated returns the subnet that has a delegated prefix in a pool, or nil. A reserved prefix is in none: then the first address that shows
-// a link decides.
+// OfDelegated returns the subnet that has a delegated prefix in a pool, or nil. A reserved prefix is in no pool. Then the first address in onLink
+// that belongs to a subnet decides.
 func (x *SubnetIndex) OfDelegated(p netip.Prefix, onLink ...netip.Addr) *Subnet {
 	if s, found := x.byPool.Lookup(p.Addr()); found {
 		return s

@@ -269,8 +269,8 @@ func (s *FileIndex) noteLeftOut(i int, err error) {
 	}
 }
 
-// takeLines returns the sorted places of the last lines and of the departures. It drops the addresses, which take most of the memory: the
-// agent needs that to send the leases.
+// takeLines returns the sorted places of the last lines and of the departures. It drops the addresses, because they use most of the memory. The
+// agent needs that memory to send the leases.
 func (s *FileIndex) takeLines() []place {
 	var lines []place
 	for _, end := range s.left {

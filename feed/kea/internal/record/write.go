@@ -40,8 +40,8 @@ func NewWriter(family scan.Family) *Writer {
 // AppendHeader appends the first line.
 func (w *Writer) AppendHeader(dst []byte) []byte { return append(append(dst, w.header...), '\n') }
 
-// AppendLine appends a lease in force. Its host name must be from SafeHostname. mac is that of a DHCPv6 client, and may be zero: kea-admin 2.2
-// cannot upload a lease without one.
+// AppendLine appends a lease in force. Its host name must be from SafeHostname. mac is the MAC address of a DHCPv6 client. It is written even if it
+// is zero, because kea-admin 2.2 cannot upload a lease without a MAC address.
 func (w *Writer) AppendLine(dst []byte, r *Row, mac [6]byte) []byte {
 	if w.hardware > 0 {
 		w.fields[w.hardware] = appendOctets(w.fields[w.hardware][:0], mac[:])

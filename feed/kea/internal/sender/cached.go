@@ -8,15 +8,16 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Kea takes each lease that it loads from the lease file of DHCPv6 for one that was just renewed. With its cache on, it may then grant the
-// client the rest of a lifetime from that load, and store nothing. Looks leave such leases out, so the cluster keeps them as overdue.
+// When Kea loads its DHCPv6 lease file, it treats each lease as just renewed. With its cache on, Kea may then grant a lifetime that counts from the
+// load, and store nothing. Looks leave such leases out, so the cluster keeps them as overdue.
 
 // cachedLease is the stored version of a lease that Kea's cache may renew. Its times are in seconds, by Kea's clock.
 type cachedLease struct{ transaction, valid uint32 }
 
 func (l cachedLease) expiry() int64 { return int64(l.transaction) + int64(l.valid) }
 
-// noteCached takes the newest row of an address. It reports whether the row only removes a lease that has run out in Kea, and may still be in use.
+// noteCached records the newest row of an address. It reports whether the row only removes a lease that has run out in Kea. The client may still use
+// such a lease.
 func (s *Sender) noteCached(r *record.Row, now int64) (mayBeInUse bool) {
 	l, isKnown := s.cached[r.Prefix]
 	isSame := isKnown && int64(l.transaction) == r.Transaction()
@@ -35,7 +36,7 @@ func (s *Sender) noteCached(r *record.Row, now int64) (mayBeInUse bool) {
 
 // listCached returns the leases that have run out, or soon will, although their clients may have more time.
 func (s *Sender) listCached() (prefixes []netip.Prefix) {
-	const ahead = 300 // so early the cluster gives subscribers a new lifetime, but not before the last third of the old one
+	const ahead = 300 // how early the cluster gives subscribers a new lifetime; at most a third of the old lifetime
 	const slack = 2   // Kea rounds its times, and the cluster's clock is another
 	correction := s.Kea.Clock.Correction()
 	now := s.Kea.Now().Add(correction).Unix()
