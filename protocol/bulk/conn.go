@@ -87,8 +87,8 @@ type conn struct {
 	delivery   delivery
 	retries    retries      // what the kernel was told last; of whoever watches
 	silence    atomic.Int64 // for how many nanoseconds the peer has acknowledged nothing; 0 when it does
-	hasWritten atomic.Bool  // since watch has last asked the kernel
-	quietTurns int          // for how many more turns watch need not ask, unless something is written; of whoever watches
+	hasWritten atomic.Bool  // whether anything was written since watch last asked the kernel
+	quietTurns int          // how many more turns watch may skip if nothing is written; only the watcher uses it
 
 	subscription *query // has the connection for itself; nil without one
 	news         news   // the subscription may have something to tell

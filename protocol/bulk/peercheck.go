@@ -10,7 +10,7 @@ const (
 	watchEvery = time.Second
 	// peerTimeout is from when on a silent peer's place may be taken by somebody else.
 	peerTimeout = 5 * time.Second
-	// quietPerTurn is about how many subscribers with nothing on its way are checked in one turn. Each costs three system calls.
+	// quietPerTurn is about how many subscribers without data in transit are checked in one turn. Each check costs three system calls.
 	quietPerTurn = 256
 )
 

@@ -6,8 +6,8 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// markUnwatched returns the status of an answer that may lack leases, because no agent watches the source. With leases it is a success: no other
-// node has more, and some routers drop an answer that ends otherwise.
+// markUnwatched returns the status of an answer that may lack leases, because no agent watches the source. If the answer has leases, the status is
+// Success: no other node has more leases, and some routers drop an answer with another status.
 func markUnwatched(source string, hasClients bool) *refusal {
 	s := dhcpv6.StatusQueryTerminated
 	if hasClients {
@@ -23,7 +23,7 @@ func (s *selection) findUnwatched(q *query, refused *refusal) string {
 		return ""
 	}
 	byAddress := q.kind == dhcpv6.QueryByAddress
-	if byAddress && (s.isOpen || !canBeLeased(q.address)) { // an address has one holder, so nothing is missing beside it
+	if byAddress && (s.isOpen || !canBeLeased(q.address)) { // an address has only one holder, so no other lease can be missing
 		return ""
 	}
 	var links []binding.LinkID // nil: all. An address outside every link may be in any server's pool of prefixes

@@ -48,7 +48,7 @@ func (a *attempt) ask(ctx context.Context) error {
 	return err
 }
 
-// isFinal reports whether an answer that has ended with err has all that any server could give.
+// isFinal reports whether an answer that has ended with err already has every lease that any server could give.
 func isFinal(err error) bool { return err == nil || errors.Is(err, ErrUnwatched) }
 
 // found takes one message of the server's answer, and stores it. With Config.Stream it calls handOver instead: after the first call no

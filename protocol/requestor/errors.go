@@ -21,8 +21,9 @@ var (
 	// ErrPartialAnswer matches the *StatusError with which a Leasehold node that is cut off ends its answer. The node has sent the leases
 	// that it has, perhaps none. Others may be missing, and some may have ended.
 	ErrPartialAnswer = errors.New(wording.PartialAnswer)
-	// ErrUnwatched matches the *StatusError with which a Leasehold node ends an answer while no agent watches a DHCP server. All leases that the
-	// cluster has were handed over, perhaps none, and no other node has more. Others may be missing, and some may have ended.
+	// ErrUnwatched matches the *StatusError with which a Leasehold node ends an answer while no agent watches a DHCP server. The answer has all
+	// matching leases of the cluster, perhaps none, and no other node has more. But the cluster may lack leases, and may have leases that have
+	// ended.
 	ErrUnwatched = errors.New(wording.Unwatched)
 	// ErrProtocol means that the server's answer is malformed or violates the protocol. The connection is then unusable.
 	ErrProtocol = errors.New("malformed answer")

@@ -122,7 +122,7 @@ func announcedPartial(m dhcpv6.Message) error {
 		return nil
 	}
 	if s, err := dhcpv6.ParseStatusCode(value); err == nil && s.Status == dhcpv6.StatusSuccess && strings.HasPrefix(s.Text, wording.PartialAnswer) {
-		if !strings.HasPrefix(s.Text, wording.Unwatched) { // for a caller it is the same, whether or not the node has a long read.max_staleness
+		if !strings.HasPrefix(s.Text, wording.Unwatched) { // callers get the same error, whatever the node's read.max_staleness is
 			s.Status = dhcpv6.StatusQueryTerminated
 		}
 		return &StatusError{Status: s.Status, Text: s.Text, Partial: m.Type == dhcpv6.MessageLeasequeryDone}

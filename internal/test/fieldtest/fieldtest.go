@@ -1,5 +1,5 @@
-// Package fieldtest lets the tests of an internal package reach their part of a type that does not export it. An export_test.go
-// cannot do that, because only the tests of its own folder see it.
+// Package fieldtest gives tests access to the unexported fields of another package's struct. The tests of an internal package need that to reach
+// their own part of an outer type. An export_test.go cannot help, because only the tests in its own folder see it.
 package fieldtest
 
 import (

@@ -75,15 +75,14 @@ func Begin(ctx context.Context, e *leasequery.Engine, r Request) (*Answer, error
 	} else if a.query.shown.has(dhcpv4.OptionBaseTime) { // a requestor asks for later changes with this time: it must not be after the view's
 		a.now = view.Clock()
 	}
-	if a.query.kind == leasequery.QueryForAll && alone == nil { // a node that is cut off knows of no address that it is free
+	if a.query.kind == leasequery.QueryForAll && alone == nil { // a node that is cut off cannot know that an address is free
 		a.pools = a.view.AppendPools(nil)
 	}
 	a.walk.Begin(a.view, a.query.selection)
 	return a, nil
 }
 
-// provenView returns a view that has everything which the agents have found in a look after the query came. Its second result is that of
-// partial.BestView.
+// provenView returns a view with everything that the agents have found in a look after the query came. The second result is as in partial.BestView.
 func (a *Answer) provenView(ctx context.Context) (proof.View, partial.View, evidence, error) {
 	view, alone, err := partial.BestView(ctx, a.engine.State(), partial.StreamPatience)
 	if err != nil || alone != nil {

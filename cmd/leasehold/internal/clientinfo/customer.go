@@ -48,8 +48,8 @@ func (c Customer) Leases() (list []string) {
 	return list
 }
 
-// Where returns the values that a part of the path, such as the port, has for the leases in force. If these differ, each names the first lease
-// that it is for. Only for a customer without leases does it tell where they were.
+// Where returns the values of one part of the path, such as the port, for the leases in force. If there are several values, each is labelled with
+// its first lease. Ended leases are used only if the customer has no lease in force.
 func (c Customer) Where(part func(Path) string) (values []string) {
 	var labelled []string
 	add := func(p Path, label string) {

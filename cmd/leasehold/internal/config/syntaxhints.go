@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// syntaxProblem returns the YAML library's error, with its line. The mistake may be in an earlier line, where the thing that it was reading began.
+// syntaxProblem returns the YAML library's error, with its line. The mistake may be in an earlier line, where the broken element began.
 func syntaxProblem(err error) Problem {
 	e, ok := errors.AsType[*yaml.LoadError](err)
 	if !ok {

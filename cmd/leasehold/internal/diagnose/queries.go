@@ -31,7 +31,7 @@ const (
 	ForAll     = "all"
 )
 
-// ListsLeases reports whether a query is one by which a relay gets all of its leases. The others are about one customer, or ask for changes.
+// ListsLeases reports whether a relay gets all of its leases by this query. Other queries are about one customer, or ask for changes.
 func ListsLeases(q *adminv1.RelayQuery) bool {
 	return q.GetType() == ByRelayID || (q.GetType() == ByLink && !AsksForChanges(q)) || q.GetType() == ForAll
 }

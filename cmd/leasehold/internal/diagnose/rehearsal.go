@@ -30,7 +30,7 @@ func Rehearse(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding
 	return step
 }
 
-// hasUnclaimedLeases reports whether some leases may be those of a relay that seems to have none.
+// hasUnclaimedLeases reports whether some leases may belong to a relay that seems to have no leases.
 func hasUnclaimedLeases(c *adminv1.LeaseCounts) bool {
 	isUnclaimed := func(id *adminv1.RelayIDCount) bool { return id.GetRelay() == "" }
 	return slices.ContainsFunc(c.GetRelayIds(), isUnclaimed) || c.GetWithoutRelayData()+c.GetWithoutRelayId() > 0

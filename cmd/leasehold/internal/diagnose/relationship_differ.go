@@ -10,7 +10,7 @@ import (
 
 // The states of a pair say nothing about what its servers have. This file compares that.
 
-// settlingMS is how long after a pair has become normal its agents have read the leases of the sync.
+// settlingMS is how long the agents need to read the leases of a sync, after their pair has become normal.
 const settlingMS = 5000
 
 func pairDiffers(o *adminv1.Overview) (out []*Finding) {
@@ -59,7 +59,7 @@ const cureUnsharedLeases = "Make the server that lacks leases fetch them from it
 func (r *relationship) findUnsharedLeases(o *adminv1.Overview, s *adminv1.Source, own, partner *server) *adminv1.UnsharedLeases {
 	normalFor := min(own.normalFor, partner.normalFor)
 	for _, u := range o.GetRelays().GetCounts().GetUnshared() {
-		seesAllLeases := cmp.Or(u.GetPolled(), partner.agent.GetReadsChanges(), r.mode == dhcpdFailover) // Kea pushes only those that it has granted
+		seesAllLeases := cmp.Or(u.GetPolled(), partner.agent.GetReadsChanges(), r.mode == dhcpdFailover) // Kea pushes only its own grants
 		isSettled := normalFor > 0 && u.GetCompleteMs() >= o.GetStatus().GetClockMs()-normalFor.Milliseconds()+settlingMS
 		if u.GetSource() == s.GetName() && u.GetAgent() == own.name && seesAllLeases && isSettled {
 			return u

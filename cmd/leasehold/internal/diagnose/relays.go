@@ -261,8 +261,8 @@ func relayUnknown(o *adminv1.Overview) []*Finding {
 	return []*Finding{f}
 }
 
-// AddRelay returns the command that adds an address to the policy, as a new relay. It takes no name from the query, because anybody can ask
-// by a relay's relay-id.
+// AddRelay returns the command that adds an address to the policy, as a new relay. The name is not derived from the query, because anybody can ask
+// with another relay's relay-id.
 func AddRelay(address string) string {
 	address, _, _ = strings.Cut(address, "%") // the policy has no zones
 	if _, err := netip.ParseAddr(address); err != nil {

@@ -10,9 +10,9 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// Find asks the nodes in turn until one has the newest leases. If none can confirm that, it returns the answer from the youngest copy.
-// A node of 0.8.0 knows no relay by name, and joins the families of only a few customers. If no newer node answers, the list of a relay and
-// an export of customers are marked as cut short.
+// Find asks the nodes in turn until a node confirms that it has the newest leases. If no node can, it returns the answer from the youngest copy. A
+// node of 0.8.0 knows no relay by name, and joins the families of only a few customers. If no newer node answers, the list of a relay and an export
+// of customers are marked as cut short.
 func Find(ctx context.Context, call *cli.AdminCall, request *adminv1.FindRequest) (best *adminv1.FindResponse, err error) {
 	tooOld := func(r *adminv1.FindResponse) bool { return TooOld(request, r) }
 	isBetter := func(a, b *adminv1.FindResponse) bool {

@@ -68,14 +68,14 @@ func Read(text string) (t Text, err error) {
 	} else if id, err := typed.RemoteID(text); err == nil && !t.Address.IsValid() && strings.Count(text, ":") != len(t.Octets)-1 {
 		t.RemoteID = id
 	}
-	surelyHex := strings.HasPrefix(strings.ToLower(text), hexMark) || strings.Contains(text, ":") // 4711 is rather a number
+	surelyHex := strings.HasPrefix(strings.ToLower(text), hexMark) || strings.Contains(text, ":") // 4711 is more likely a number
 	if len(octets) < MinPartOctets && surelyHex {
 		t.Octets = octets
 	}
 	return t, nil
 }
 
-// Quote returns the search text that finds an identifier of a line. id is in the form of clientinfo.Printable.
+// Quote returns the search text that finds the identifier id of a line. id is in the form of clientinfo.Printable.
 func Quote(id string) string {
 	t, err := Read(id)
 	switch {

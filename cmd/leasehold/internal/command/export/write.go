@@ -71,7 +71,8 @@ func (e *export) write(ctx context.Context, node adminv1.AdminClient, w io.Write
 	}
 }
 
-// checkSources fails if a source of the operator has no leases of the family, because the file would lack those that were meant.
+// checkSources fails if the operator has named a source that does not exist in this family. The file would then lack the leases that the operator
+// meant.
 func (e *export) checkSources(ctx context.Context, node adminv1.AdminClient, found *summary) error {
 	r, err := node.Sources(ctx, &adminv1.SourcesRequest{})
 	if err != nil {
@@ -132,7 +133,8 @@ func (e *export) appendLine(dst []byte, b *adminv1.Binding, nowMS int64, found *
 	return dst, nil
 }
 
-// If a server's timestamp is within sameClock seconds of the cluster's, the server's is written. The cluster recognizes the lease by it.
+// If a server's timestamp is within sameClock seconds of the cluster's, the export writes the server's timestamp. The cluster recognizes the lease
+// by that timestamp.
 const sameClock = 5
 
 func leaseOf(b *adminv1.Binding, nowMS int64) (l kea.Lease, err error) {
@@ -159,7 +161,8 @@ func leaseOf(b *adminv1.Binding, nowMS int64) (l kea.Lease, err error) {
 	return l, nil
 }
 
-// findConflicts finds the addresses that a wanted source shares with a second client. Their leases are written, whichever source has won.
+// findConflicts finds the addresses that have two clients, at least one of them from a wanted source. The leases of these addresses are written,
+// whichever source has won.
 func (e *export) findConflicts(ctx context.Context, node adminv1.AdminClient, found *summary) error {
 	r, err := node.ListConflicts(ctx, &adminv1.ListConflictsRequest{Consistent: e.consistent})
 	for _, c := range r.GetConflicts() {

@@ -86,13 +86,14 @@ func (f *bindingFilter) resolveRelayName(ctx context.Context, call *cli.AdminCal
 	return fmt.Errorf("--relay-id: no relay of the policy has this name, and it is no id: %w", notAnID)
 }
 
-// tellPartOfGroup says so if --relay is an address in the prefix of an entry: the list has that entry's name, but not all its leases.
+// tellPartOfGroup prints a note if --relay is one address in the prefix of a policy entry. The list then shows that entry's name, but only a part of
+// its leases.
 func (f *bindingFilter) tellPartOfGroup(cmd *cobra.Command, call *cli.AdminCall) {
 	a, err := typed.Address(f.relay)
 	if err != nil {
 		return
 	}
-	policy, _ := askForPolicy(cmd.Context(), call) // without it, the list has no names either
+	policy, _ := askForPolicy(cmd.Context(), call) // without the policy, the list has no names either
 	name := clientinfo.NewRelayNames(policy).At(a)
 	if slices.ContainsFunc(policy.Relays, func(r config.Relay) bool { return r.Name == name && r.IsGroup() }) {
 		terminal.Fprintf(cmd.ErrOrStderr(), "leasehold: these are only the leases of %s, one address of %s. For all: leasehold bindings --relay %s\n", a, name, shell.Word(name))
