@@ -18,7 +18,7 @@ type Rehearsal struct {
 // Judge says what an answer does with a lease in force, on a link with these prefixes. The lease arrives if both results are true.
 type Judge func(link []netip.Prefix, e *binding.Entry) (isSelected, isPermitted bool)
 
-// Rehearse returns the judge of a DHCPv6 query, or else the text with which it is refused.
+// Rehearse returns the Judge for a DHCPv6 query. If the query would be refused, Rehearse returns nil and the text of the refusal.
 func Rehearse(r Rehearsal) (_ Judge, refusal string) {
 	if refused := r.Requestor.checkQueryType(r.Type); refused != nil {
 		return nil, refused.Text

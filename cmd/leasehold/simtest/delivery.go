@@ -20,7 +20,7 @@ func (w *world) hasOffered(s *server, t, asked time.Time) bool {
 	return s.writesFile() && worksNow && isQuiet && asked.Sub(t) > offerTime && w.agents[s.index].offering.covers(asked.Add(-failover))
 }
 
-// mayDetainAgent reports whether an agent may wait at a node for longer than answers wait for the agent.
+// mayDetainAgent reports whether the node n may delay an agent for so long that the cluster answers queries without that agent's data.
 func (w *world) mayDetainAgent(n *node) bool {
 	isCutOff := func(m *node) bool { return m.process != nil && !w.reaches(n.program, m.program, raftPort, grpcPort) }
 	return n.process != nil && (!n.isWell() || n.disk.Load().delay > wellDisk || slices.ContainsFunc(w.nodes[:], isCutOff))

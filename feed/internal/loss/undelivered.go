@@ -78,5 +78,5 @@ func (r *Record) DecideUndelivered(memory uint64, now time.Time) bool {
 	return lost
 }
 
-// ForgetUndelivered is called when the end of a resync is on its way.
+// ForgetUndelivered clears the record of undelivered leases and losses. Call it after the end of a resync has been queued for sending.
 func (r *Record) ForgetUndelivered() { r.undelivered = undelivered{} }

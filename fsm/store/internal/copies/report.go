@@ -203,9 +203,9 @@ func (x *Fact) end(how End, reason binding.State, at, now Time) {
 	x.Held, x.End, x.Reason, x.EndAt, x.Seen = false, how, reason, max(x.EndAt, at), now
 }
 
-// Leave notes that a server no longer holds the copy "held", although no end was reported. by names the resync that shows this. The client's facts
-// at that server end, with one exception: the server's memory has changed while its agent ran. Then the copy is only lost, because the agent cannot
-// have missed a release.
+// Leave notes that a server no longer holds the copy "held", although no end was reported. The parameter "by" is the resync that shows this.
+// Leave also ends the client's facts at that server, unless the server's memory has changed while its agent ran. In that case the copy is lost
+// but not ended, because the agent would have seen a release.
 func (all Facts) Leave(held *Fact, by Origin, how End, reason binding.State, now Time) {
 	held.Held, held.Unseen = false, held.Session != by.Session
 	if held.Memory != by.Memory && !held.Unseen {

@@ -14,7 +14,8 @@ type Forget struct {
 	Agent   string // select only bindings whose latest report came from this agent; empty means any agent
 	Keep    bool   // select no binding, and only stop waiting for Agent
 
-	// Maintenance selects no binding. The server of Agent does not count until it returns; without Agent, the partner that has no agent.
+	// Maintenance selects no binding. The cluster stops waiting for the server of Agent, and ignores its claims, until that server returns.
+	// If Agent is empty, the cluster stops waiting for the partner server that has no agent.
 	Maintenance bool
 }
 

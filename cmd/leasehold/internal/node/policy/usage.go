@@ -56,7 +56,8 @@ type usage struct {
 	shutOut, losing, notes []string
 }
 
-// rehearse adds the relays that would lose leases. It needs no memory of queries: many relays ask only when they start.
+// rehearse adds to u.losing the relays that would lose leases under the next rules. It uses the stored leases, not recent queries, because many
+// relays send queries only when they start.
 func (u *usage) rehearse(old, next Rules) {
 	if len(old.Relays) == 0 {
 		return

@@ -83,8 +83,8 @@ func (c *counter) run(ctx context.Context, ready <-chan struct{}) {
 	}
 }
 
-// getAtOnce returns a census of the view's leases, without pools and renewals; nil if ctx ends first. It serves a caller that is waiting, and cannot
-// use an older census.
+// getAtOnce returns a census of the view's leases, or nil if ctx ends first. The census may lack pools and renewals. Use getAtOnce if the caller
+// is waiting and needs the leases exactly as they are in this view.
 func (c *counter) getAtOnce(ctx context.Context, view *store.View) *census {
 	c.mu.Lock()
 	have := c.newest

@@ -10,8 +10,9 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// Only the client's message shows the interface for certain. A reply names the interface by an address or an Interface-Id, and by then these may
-// belong to the next session. Also, anybody can send a reply that answers no message.
+// Each reply is paired with the client's message, because only that message shows for certain which interface the client is on. A reply names
+// the interface by an address or an Interface-Id. When the reply arrives, these may already belong to a newer session. Also, anybody can send a
+// reply that answers no message.
 
 const (
 	// A message is remembered for at least requestAge, unless mostRequests others follow it sooner.

@@ -54,8 +54,7 @@ func (r *Rules) mayReleaseEarlierLease(by *source.Reporter, c *binding.Change, e
 	return reporter != nil && !r.hasClaim(reporter, e) && r.Sources.Claimant(&owner, e, reporter) != nil
 }
 
-// mayRepeatEarlierEnd reports whether c comes in a resync, and may end a transaction from before the time granted.
-// Kea does not write the time of a release, so its agent dates it up to record.AgeSlack after the released transaction.
+// mayRepeatEarlierEnd reports whether the end c comes in a resync, and may belong to a transaction that is older than the time "granted".
 func mayRepeatEarlierEnd(by *source.Reporter, c *binding.Change, granted binding.Time) bool {
 	return by.IsStillListing() && c.Binding.LastTransaction < granted+record.AgeSlack-record.HalfSecond
 }

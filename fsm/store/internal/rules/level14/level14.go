@@ -1,7 +1,7 @@
-// Package level14 is frozen: it has the decision of format level 14, which weighs each report against the one stored lease. A cluster uses it
-// until all nodes are upgraded, and so does the conversion of older data. The digests in fsm/testdata pin what it does.
+// Package level14 is frozen. It has the rules of format level 14, which compare each report with the one stored lease. A cluster uses these rules
+// until all nodes are upgraded. The conversion of older data uses them too. The digests in fsm/testdata check their behaviour.
 //
-// When the floor rises, delete it, the interface rules.Decision, and the files of package source that are named level14.
+// When level.Floor rises above 14, delete this package, the interface rules.Decision, and the files of package source that are named level14.
 package level14
 
 import (

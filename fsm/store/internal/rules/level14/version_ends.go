@@ -120,8 +120,8 @@ func (r *Rules) isGivenBackCopy(duid []byte, old, e *record.Entry) bool {
 	return r.hasStoredEnd(duid, e, func(end record.Packed) bool { return end.Stamp() == e.Stamp && mayBeRelease(end) })
 }
 
-// mayBeRelease reports whether a server has released or deleted the lease of a stored end. A deleted lease can stay until its address goes to
-// the next client: see StoreInferredEnd.
+// mayBeRelease reports whether a stored end may come from a release or a deletion at a server. A deleted lease can stay in the store until the
+// next client gets its address. Its end is then Reassigned, by an unknown server: see StoreInferredEnd.
 func mayBeRelease(end record.Packed) bool {
 	return isReportedEnd(end) || end.State() == binding.Reassigned && end.Ender() == source.UnknownServer
 }
