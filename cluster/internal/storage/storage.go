@@ -32,7 +32,7 @@ const (
 
 const (
 	retainSnapshots = 2
-	minSnapshotLog  = 32 << 20 // octets of log that are worth a snapshot, however small the state is: about 1.4 million changes
+	minSnapshotLog  = 48 << 20 // octets of log that are worth a snapshot, however small the state is: about two million changes
 )
 
 // Storage is an open data directory: what Raft keeps on disk.
@@ -186,9 +186,9 @@ func (s *Storage) beginReplay(snapshot uint64) error {
 	return nil
 }
 
-// SnapshotDue reports whether the log has grown so much since the newest snapshot that it is time for another: by twice that
+// SnapshotDue reports whether the log has grown so much since the newest snapshot that it is time for another: by three times that
 // snapshot's size, within bounds. A change takes about 24 octets of log, and a lease 27 of a snapshot. So after a kill, a node replays up to
-// about two changes for each lease. More snapshots would shorten that, but wear the disk.
+// about three changes for each lease. More snapshots would shorten that, but cost memory, time and disk writes.
 func (s *Storage) SnapshotDue(most int64) (bool, error) {
 	grown := s.log.bytes.Load()
 	if s.snapshots.damaged.Load() {
@@ -204,7 +204,7 @@ func (s *Storage) SnapshotDue(most int64) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("list snapshots: %w", err)
 	}
-	return len(metas) == 0 || grown >= 2*metas[0].Size, nil
+	return len(metas) == 0 || grown >= 3*metas[0].Size, nil
 }
 
 // Close closes the log's file. Raft must have been shut down.

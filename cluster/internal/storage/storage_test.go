@@ -58,7 +58,7 @@ func TestReplayCountsAsLogSinceSnapshot(t *testing.T) {
 	}
 }
 
-func TestReplayHasAboutTwoChangesForEachLease(t *testing.T) {
+func TestReplayHasAboutThreeChangesForEachLease(t *testing.T) {
 	const perLease, perChange = 27, 24 // octets, as measured with real leases
 	_, tr := raft.NewInmemTransport("")
 	defer tr.Close()
@@ -68,7 +68,7 @@ func TestReplayHasAboutTwoChangesForEachLease(t *testing.T) {
 		errtest.Must(t, err)
 		_, err = sink.Write(make([]byte, leases*perLease))
 		errtest.Must(t, errors.Join(err, sink.Close()))
-		for changes, want := range map[int64]bool{2 * leases: false, leases * 5 / 2: true} {
+		for changes, want := range map[int64]bool{3 * leases: false, leases * 7 / 2: true} {
 			st.log.bytes.Store(changes * perChange)
 			if due, err := st.SnapshotDue(1 << 40); due != want || err != nil {
 				t.Errorf("snapshot of %d leases due after %d changes: %v, %v", leases, changes, due, err)
