@@ -147,7 +147,7 @@ func (s *Server) newJournal() input.Journal {
 
 func (s *Server) newPageReader() input.Lister {
 	return pages.NewPageReader(pages.PageReaderConfig{Kea: s.kea, Report: s.report, Roles: s.sender.Roles, Page: s.config.Page,
-		Every: s.sender.ResyncInterval, Sooner: s.config.Resync <= 0, Looks: s.sender.GetsLooks, Memory: &s.listMemory, Ledger: &s.listLedger})
+		Every: s.sender.ResyncInterval, Sooner: s.config.Resync <= 0, Memory: &s.listMemory, Ledger: &s.listLedger})
 }
 
 var (

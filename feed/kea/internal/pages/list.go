@@ -86,7 +86,6 @@ func (w *PageReader) tryResync(ctx context.Context, send input.Send) error {
 		known = begin.Memory == 0
 	}
 	proof := w.newProof(ctx, begin, load)
-	w.noteGrants(ctx, len(begin.Links))
 	if err := send(ctx, begin); err != nil {
 		return err
 	}
@@ -115,8 +114,6 @@ func (w *PageReader) tryResync(ctx context.Context, send input.Send) error {
 		return err
 	}
 	w.ended = remembered
-	w.putIf(w.isBlind(), oldList)
-	w.failuresAtEnd.Store(w.Config.Kea.Failures())
 	if w.monitor.Paired() {
 		if err := (&secondRead{PageReader: w, sent: sent, sql: begin.SQL, send: send}).run(ctx); err != nil {
 			return err

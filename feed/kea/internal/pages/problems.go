@@ -1,7 +1,6 @@
 package pages
 
 import (
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -17,11 +16,6 @@ var (
 	badList = problem.Problem{About: aboutList, Code: problem.Fault, MissesLeases: true}
 	// A repeated resync had to start again, too. Its leases arrive all the same.
 	restartedList = problem.Problem{About: aboutList, Code: problem.Notice}
-	// Kea may have given leases that no list or push has brought. The end of the next resync ends this problem.
-	oldList = problem.Problem{About: aboutList, Code: problem.Lagging, MissesLeases: true, Text: "Kea may have given leases since its last list"}
-	// An IPv4 source without pushes cannot read Kea's statistics.
-	noGrants = problem.Problem{About: "Kea's statistics", Code: problem.Notice, MissesLeases: true,
-		Text: "Kea's statistics do not show when it gives a lease, so no address counts as free: add --leases, --database or --push"}
 	// Kea's configuration turns off the expected pushes. The leases are read every minute instead.
 	pushesOff = problem.Problem{About: control.AboutPushes, Code: problem.Fault, Text: control.ErrNoUpdates.Error()}
 	// Kea has given leases since the last push; pushWatch detects this.
@@ -45,12 +39,6 @@ func (w *PageReader) Problems() (l problem.List) {
 	if w.isRecovering() {
 		l = l.Add(recovering)
 	}
-	if w.isListOld() && !w.problems.Has(oldList) {
-		l = l.Add(oldList)
-	}
-	if w.Config.Looks() {
-		l = slices.DeleteFunc(l, func(p problem.Problem) bool { return p == oldList || p == noGrants })
-	}
 	return l
 }
 
@@ -63,10 +51,6 @@ func (w *PageReader) putIf(exists bool, p problem.Problem) {
 }
 
 func (w *PageReader) isRecovering() bool { return w.Config.Kea.Failures() != w.failuresAtBegin.Load() }
-
-func (w *PageReader) isListOld() bool {
-	return w.problems.Has(oldList) || w.Config.Kea.Failures() != w.failuresAtEnd.Load()
-}
 
 // pushWatch detects that Kea's pushes do not arrive. The sign is that Kea has given leases since the last push.
 type pushWatch struct {

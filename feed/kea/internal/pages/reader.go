@@ -34,7 +34,6 @@ type PageReaderConfig struct {
 	Page   int                               // leases of a page; 0: defaultPage
 	Every  time.Duration                     // interval of scheduled resyncs, with 10 % jitter; 0: defaultEvery
 	Sooner bool                              // shorten Every, down to DefaultPoll, if a resync costs Kea little
-	Looks  func() bool                       // reports whether the cluster asks for looks, and so needs no guess from Kea's statistics; nil: it does not
 	Lag    time.Duration                     // time until Kea has the changes of its HA partner; 0: LagAsk
 	Stale  time.Duration                     // age at which an unacknowledged resync is too old to be corrected; 0: defaultStale
 	Retry  time.Duration                     // first pause after a failure, doubled up to lastRetry; 0: firstRetry
@@ -59,13 +58,12 @@ type PageReader struct {
 	Cost    time.Duration // how long Kea was busy with the pages of the last resync
 	ended   uint64        // the value of Kea's memory when this reader last completed a resync
 	pushes  pushWatch
-	grants  grantCount // the sample of Kea's statistics that checkGrants compares with
-	read    time.Time  // when Read last returned
+	read    time.Time // when Read last returned
 
 	unpushed bool // Kea's configuration turns off the pushes that are expected; only for the goroutine of Read
 	problems problem.Set
 
-	failuresAtBegin, failuresAtEnd atomic.Uint64 // the values of keastate.State.Failures at the last begin and the last end of a resync
+	failuresAtBegin atomic.Uint64 // the value of keastate.State.Failures when the last resync began
 }
 
 var _ input.Lister = (*PageReader)(nil)
@@ -75,17 +73,13 @@ func NewPageReader(c PageReaderConfig) *PageReader {
 	c.Page, c.Every = cmp.Or(max(c.Page, 0), defaultPage), cmp.Or(c.Every, defaultEvery)
 	c.Lag, c.Stale, c.Retry = cmp.Or(c.Lag, LagAsk), cmp.Or(c.Stale, defaultStale), cmp.Or(c.Retry, firstRetry)
 	c.Memory, c.Ledger, c.Report = cmp.Or(c.Memory, new(control.Memory)), cmp.Or(c.Ledger, new(Ledger)), cmp.Or(c.Report, input.NewReporter(c.Kea.Log, c.Kea.Now))
-	if c.Looks == nil {
-		c.Looks = func() bool { return false }
-	}
 	w := &PageReader{Config: c, control: c.Kea.Control, log: c.Kea.Log, monitor: control.NewMonitor(c.Kea.Control), Subnets: c.Kea.NewLinkReader(c.Kea.Log),
 		hurry: input.NewSignal()}
 	if c.Roles.Pusher && !c.Roles.Journal { // a Journal has every change, so missing pushes do no harm
 		w.pushes.pushes = &c.Report.Pushed
 	}
 	w.failuresAtBegin.Store(c.Kea.Failures())
-	w.failuresAtEnd.Store(c.Kea.Failures())
-	w.problems.Declare(badList, control.NoLinks, pushesOff, noGrants, control.NoRelayData)
+	w.problems.Declare(badList, control.NoLinks, pushesOff, control.NoRelayData)
 	return w
 }
 
@@ -169,10 +163,6 @@ func (w *PageReader) awaitResync(ctx context.Context, requests <-chan struct{}, 
 			return scheduled, nil
 		case <-w.hurry:
 			return scheduled, nil
-		case <-w.grantTimer():
-			if w.checkGrants(ctx) {
-				return "Kea gave leases and did not push them", nil
-			}
 		case status := <-polls:
 			if status.Err != nil || status.Began.Before(watched) { // the list has seen a newer status
 				continue

@@ -17,7 +17,6 @@ import (
 
 const (
 	lookTimeout = 300 * time.Millisecond // the leader waits about 400 ms for a look
-	looksLast   = 10 * time.Second       // after this long without a Look, the sender assumes that the cluster does not send looks
 
 	// A query can make the next list start early. Kea answers no client while it executes a command, so these constants limit such early lists.
 	listShare = 10                     // in the long run, early lists take at most 1/listShare of Kea's time
@@ -27,7 +26,6 @@ const (
 // Look implements feed.Looker. It runs beside the current run.
 func (s *Sender) Look(ctx context.Context, request *ingestv1.Look) feed.Proof {
 	began := time.Now()
-	s.lastLook.Store(&began)
 	r := s.current.Load()
 	if r == nil {
 		return feed.Proof{}
@@ -43,12 +41,6 @@ func (s *Sender) Look(ctx context.Context, request *ingestv1.Look) feed.Proof {
 	proof.LeftOut, _ = s.Kea.Unread.List(s.Kea.Now())
 	proof.LeftOut = append(l.progress.cached, proof.LeftOut...)
 	return proof
-}
-
-// GetsLooks reports whether the cluster asks for looks.
-func (s *Sender) GetsLooks() bool {
-	last := s.lastLook.Load()
-	return last != nil && time.Since(*last) < looksLast
 }
 
 // look is one call of Sender.Look. It uses only those fields of the run that do not change.

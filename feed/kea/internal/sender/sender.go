@@ -60,7 +60,6 @@ type Sender struct {
 	pushesOff  atomic.Bool   // Kea's configuration file turns off the pushes, which are the only input
 	configured problem.Set   // of Kea's configuration, if no input reads it
 	current    atomic.Pointer[Run]
-	lastLook   atomic.Pointer[time.Time]
 	lastLate   atomic.Pointer[time.Time] // when a query last waited for a list in vain
 	hurried    time.Time                 // when a look last brought a list forward; only Look uses it
 }
