@@ -19,9 +19,9 @@ func TestLostRoutesAreFoundWithinARound(t *testing.T) {
 		every, round             time.Duration
 	}{
 		{relays: 5000, every: 10 * time.Second, round: 2 * time.Minute},
-		{relays: 5000, every: 5 * time.Second, round: 2 * time.Minute}, // more calls make no more checks
+		{relays: 5000, every: 5 * time.Second, round: 2 * time.Minute}, // calling twice as often must not cause more checks per round
 		{relays: 5, strangers: 5000, every: time.Second, round: time.Second},
-		{relays: 1, twins: 5000, every: time.Second, round: time.Second}, // more records of the same address
+		{relays: 1, twins: 5000, every: time.Second, round: time.Second}, // twins are further records with the first relay's address
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			checks, isLost := 0, false

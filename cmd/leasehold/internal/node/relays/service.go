@@ -56,9 +56,9 @@ type Service struct {
 	mu            sync.Mutex
 	contacts      map[string]contact // by the member's name
 	roster        *roster
-	routes        map[netip.Addr]route    // the map is replaced, never modified
-	routesChecked time.Time               // when routes was made
-	declined      map[netip.Prefix]uint64 // by a link's first prefix; see NoteSources
+	routes        map[netip.Addr]route    // the result of the last checkRoutes; the map is replaced, never modified
+	routesChecked time.Time               // when checkRoutes last replaced the map routes
+	declined      map[netip.Prefix]uint64 // the number of declined addresses on each link, by the link's first prefix; NoteSources sets it
 }
 
 // NewService makes the service. It starts nothing.

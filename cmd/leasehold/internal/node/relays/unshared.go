@@ -15,12 +15,13 @@ const sharingTime = 15_000
 
 // unsharedCount counts the leases that only one server of a pair has.
 type unsharedCount struct {
-	holders []*[256]*holderCount // by source and generation
+	holders []*[256]*holderCount // the count for each server, indexed by a lease's Source and then by its Generation
 	found   []*adminv1.UnsharedLeases
-	hasAny  bool // whether some lease, even a new lease, is at only one server
+	hasAny  bool // whether any lease is at only one server; this includes leases that are too new to be counted
 }
 
-// holderCount is the count for one server. UnsharedLeases is nil if the server has no partner with leases of its own.
+// holderCount counts the leases that one server has and its partner does not have. UnsharedLeases is nil if the server has no partner, or if both servers
+// use one lease database.
 type holderCount struct {
 	*adminv1.UnsharedLeases
 	lastLink binding.LinkID
@@ -43,7 +44,9 @@ func (u *unsharedCount) count(view *store.View, c *census, client *binding.Clien
 	if int64(e.Changed)+sharingTime > h.CompleteMs || binding.Remaining(e.Valid, e.LastTransaction, view.Clock()+sharingTime) == 0 {
 		return
 	}
-	if view.IsEndedElsewhere(client.DUID, e) { // Kea's sync deletes nothing. The copy does no harm, and runs out
+	// Do not count a lease that another server has ended. Kea's sync deletes no leases, so this server still has a copy. That copy does no harm, and it
+	// will run out.
+	if view.IsEndedElsewhere(client.DUID, e) {
 		return
 	}
 	id := client.Link
@@ -53,7 +56,8 @@ func (u *unsharedCount) count(view *store.View, c *census, client *binding.Clien
 	h.lastLink = id
 }
 
-// find returns the count for the server of a lease, or nil.
+// find returns the count for the server that has the lease e, and creates the count if needed. It returns nil if that server is not known to have a
+// partner with a separate copy of the leases.
 func (u *unsharedCount) find(view *store.View, e *binding.Entry) *adminv1.UnsharedLeases {
 	source, agent := view.SourceName(e.Source), view.AgentOf(e)
 	if i := slices.IndexFunc(u.found, func(x *adminv1.UnsharedLeases) bool { return x.Source == source && x.Agent == agent }); i >= 0 {

@@ -26,7 +26,7 @@ func (n *network) wantMissing(when string, l *simulatedLink, missing, clients ui
 	}
 }
 
-// With -v this prints the times of the table in the benchmark's README.
+// With -v, this test prints how long it takes until each fault is reported. The table in internal/dev/bench/README.md shows these times.
 func TestLossIsNamedInTimeAndLasts(t *testing.T) {
 	for _, fault := range []struct {
 		name           string

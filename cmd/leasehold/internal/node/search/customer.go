@@ -15,11 +15,13 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// A customer may have a DHCPv4 client and a DHCPv6 client, and the state does not link them. A search links them by their traits: the
-// identifiers that both have. Only this file decides who is one customer. Commands and the web page follow the relations in its answer.
+// A customer may have a DHCPv4 client and a DHCPv6 client, and the store does not record that they belong together. A search links them by their traits,
+// which are the identifiers that both clients have. Only this file decides which clients are one customer. Commands and the web page use the relations in
+// the answer of the search.
 //
-// The device comes first: see byDevice. Clients that no device joins may be joined by their line: see byLine. In doubt, clients stay apart. A
-// stranger on a customer's page is worse than a customer who is shown as two.
+// Clients are first joined by their device, that is, by a MAC address or DUID (byDevice). A client that has no such partner may be joined by its access
+// line, that is, by a port or remote-id (byLine). If the evidence is unclear, the clients stay separate. Showing another person's client on a customer's
+// page is worse than showing one customer as two.
 
 // maxClientsPerTrait is how many clients of one family may share a trait. A trait with more clients does not identify a customer. For
 // example, some devices leave the factory with the same MAC address.
@@ -34,7 +36,7 @@ const (
 	traitPort     = 'p' // the value is the relay-id with its length, then the interface-id or circuit-id; port names are unique only within one relay
 )
 
-// namesLine reports whether a trait identifies a line, and not a device.
+// namesLine reports whether a trait identifies a customer's access line (a remote-id or a port). The other traits identify a device.
 func namesLine(trait string) bool { return trait[0] == traitRemoteID || trait[0] == traitPort }
 
 // describeTrait returns a text for people, which says that two clients share the trait.
@@ -78,7 +80,7 @@ func (t *traitReader) emitPort(relayID, port []byte) {
 	}
 }
 
-// readClient calls t.each with each trait of a client, perhaps more than once. It also reads the leases that have ended.
+// readClient calls t.each with each trait of a client, including the traits of leases that have ended. The same trait may be passed more than once.
 func (t *traitReader) readClient(c *binding.Client) {
 	for i := range c.Entries {
 		if t.lease = &c.Entries[i]; t.lease.Prefix.Addr().Is4() {
@@ -112,7 +114,7 @@ func (t *traitReader) readLease6(duid []byte, e *binding.Entry) {
 	t.emitMAC(clientinfo.MACOfAddress(peer))
 }
 
-// line is where a lease is. An empty field is not known.
+// line identifies the access line through which a client got a lease. A field is empty if its value is not known.
 type line struct {
 	port, remoteID string
 	relayIDs       []string // an IPv6 lease may have one for each of its relays
@@ -141,28 +143,29 @@ func (l line) contradicts(o line) bool {
 // sharer is a client that has a trait.
 type sharer struct {
 	hit
-	line  *line // the line of the client's lease in force with the trait; nil if only ended leases have the trait
-	shown bool  // whether it may be in the answer
+	// line is the access line of the client's active lease that has the trait. It is nil if only ended leases have the trait.
+	line  *line
+	shown bool // whether the client may appear in the answer; false if the search is for a relay, and the client is not behind that relay
 }
 
 // sharers are the clients that have one trait, by family. A list holds at most maxClientsPerTrait+1 clients.
 type sharers [2][]sharer
 
-// customerFinder finds the other clients of the customers that a search has found.
+// customerFinder starts from the clients that a search has found, and finds the other clients that belong to the same customers.
 type customerFinder struct {
 	view    binding.View
 	relay   *admin.RelayLeases // if set, only the clients behind this relay are added
 	found   []hit
-	traits  map[clientKey][]string // of each client that was found, and of the other client on its line
-	sharing map[string]*sharers    // by trait
+	traits  map[clientKey][]string // the traits of each found client, and of the other family's client on the same access line
+	sharing map[string]*sharers    // for each of these traits, the clients that have it
 }
 
 func newCustomerFinder(view binding.View, relay *admin.RelayLeases) *customerFinder {
 	return &customerFinder{view: view, relay: relay, traits: map[clientKey][]string{}, sharing: map[string]*sharers{}}
 }
 
-// collectTraits notes the traits of the clients that were found. It reports whether a scan is useful. That needs a found client in one address
-// family, and any client in the other.
+// collectTraits records the traits of the found clients. It reports whether a scan for related clients is useful. A scan is useful only if a client was
+// found in one address family, and the view has at least one client in the other family.
 func (x *customerFinder) collectTraits(found []hit) (needsScan bool) {
 	var exists [2]bool
 	for _, f := range []binding.Family{binding.IPv6, binding.IPv4} {
@@ -189,8 +192,8 @@ func (x *customerFinder) noteTraits(h hit) {
 	x.traits[h.key()] = own
 }
 
-// scan finds the clients that have the collected traits. A found client may have a neighbour on its line. Then scan reads the view again, because
-// the neighbour may have another partner. It returns false if ctx ends first.
+// scan finds the clients that have the collected traits. A found client may share its access line with a client of the other family, its neighbour. In
+// that case scan reads the view a second time, to check whether the neighbour belongs to a different client. It returns false if ctx ends first.
 func (x *customerFinder) scan(ctx context.Context) (complete bool) {
 	if !x.findSharers(ctx) {
 		return false
@@ -204,7 +207,8 @@ func (x *customerFinder) scan(ctx context.Context) (complete bool) {
 	return len(x.sharing) == known || x.findSharers(ctx)
 }
 
-// findSharers reads both address families, because other clients of either family can make a trait worthless.
+// findSharers fills x.sharing with the clients that have each collected trait. It reads both address families, because a trait identifies no customer if
+// too many clients of either family have it. It returns false if ctx ends first.
 func (x *customerFinder) findSharers(ctx context.Context) (complete bool) {
 	var c *binding.Client
 	var t traitReader
@@ -231,13 +235,13 @@ func (x *customerFinder) findSharers(ctx context.Context) (complete bool) {
 	})
 }
 
-// join is a set of clients from both families that one trait makes one customer.
+// join is a set of IPv6 and IPv4 clients that are treated as one customer, because they share the trait.
 type join struct {
 	sharers
 	trait string
 }
 
-// byDevice joins h with the clients that have its MAC address or DUID, also if their leases have ended.
+// byDevice returns a join for each MAC address or DUID that h shares with clients of the other family. It includes clients whose leases have ended.
 func (x *customerFinder) byDevice(h hit) (joins []join) {
 	for _, trait := range x.traits[h.key()] {
 		all := *x.sharing[trait]
@@ -248,9 +252,9 @@ func (x *customerFinder) byDevice(h hit) (joins []join) {
 	return joins
 }
 
-// neighbour returns the only client of the other family that shares a line with h, and the traits that show this. Both clients must have a lease in
-// force on that line, and their lines must not contradict each other. There are no joins if byDevice finds a partner for h, or if h has several
-// neighbours.
+// neighbour returns the only client of the other family that is on the same access line as h. It also returns a join for each trait that shows this. Both
+// clients must have an active lease on that line, and their ports, remote-ids and relay-ids must not contradict each other. neighbour returns no joins if
+// byDevice finds a partner for h, or if h has several neighbours.
 func (x *customerFinder) neighbour(h hit) (other hit, joins []join) {
 	if len(x.byDevice(h)) > 0 {
 		return hit{}, nil
@@ -272,7 +276,8 @@ func (x *customerFinder) neighbour(h hit) (other hit, joins []join) {
 	return other, joins
 }
 
-// byLine joins h with its neighbour, if h is that client's neighbour too.
+// byLine returns the joins of h with its neighbour, the other family's client on the same access line. The relation must hold in both directions: byLine
+// returns nil unless h is also the neighbour of that client.
 func (x *customerFinder) byLine(h hit) []join {
 	other, joins := x.neighbour(h)
 	if _, back := x.neighbour(other); len(back) == 0 {
@@ -281,7 +286,7 @@ func (x *customerFinder) byLine(h hit) []join {
 	return joins
 }
 
-// joinsOf returns the joins that make h one customer with other clients. It leaves out the clients that may not be in the answer.
+// joinsOf returns the joins between h and the other clients of the same customer. It leaves out the clients that must not appear in the answer.
 func (x *customerFinder) joinsOf(h hit) (joins []join) {
 	for _, j := range slices.Concat(x.byDevice(h), x.byLine(h)) {
 		for family, all := range j.sharers {
@@ -300,8 +305,9 @@ type relation struct {
 	reason     string
 }
 
-// selectCustomers selects the first customers, up to the limit most. It returns their found clients, followed by their other clients. The relations
-// say which clients belong together, and why. more is true if customers were left out.
+// selectCustomers groups the found clients into customers, and selects the first customers. The parameter most limits their number. The result all has the
+// found clients of these customers, followed by their related clients. The relations say which clients belong together, and why. The result more is true
+// if customers were left out.
 func (x *customerFinder) selectCustomers(found []hit, most int) (all []hit, relations []relation, more bool) {
 	var joins []join
 	var related []hit

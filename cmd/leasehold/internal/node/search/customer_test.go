@@ -82,7 +82,7 @@ func TestOneCustomerInBothFamilies(t *testing.T) {
 	}
 }
 
-// customersOf returns the leases of each customer that a text finds. An ended lease has a minus.
+// customersOf searches for the text, and returns the leases of each customer that is found. An ended lease is written with a leading "-".
 func (r *rig) customersOf(text string) string {
 	out, err := r.Find(r.t.Context(), &adminv1.FindRequest{Text: text, Customers: true})
 	errtest.Must(r.t, err)
@@ -117,7 +117,7 @@ func TestALineJoinsOnlyItsOwnCustomer(t *testing.T) {
 		"line-old":        "-2001:db8:a::/56 192.0.2.11; 192.0.2.1", // the line has a new customer
 		"192.0.2.1":       "192.0.2.1",
 		"switch":          "192.0.2.2; 192.0.2.3; 2001:db8:b::/56; 2001:db8:c::/56",
-		"192.0.2.4":       "192.0.2.4", // nothing says which of two is the customer's
+		"192.0.2.4":       "192.0.2.4", // two IPv4 clients share this line, so neither is joined with the IPv6 client
 		"2001:db8:d::/56": "2001:db8:d::/56",
 	} {
 		if got := r.customersOf(text); got != want {
@@ -126,7 +126,8 @@ func TestALineJoinsOnlyItsOwnCustomer(t *testing.T) {
 	}
 }
 
-// TestStrangersAreNotJoined searches for each lease of a case: the customer must be the same from either side.
+// TestStrangersAreNotJoined searches for each address of a test case. A search for a customer's IPv4 address and a search for its IPv6 address must return
+// the same customer.
 func TestStrangersAreNotJoined(t *testing.T) {
 	const bng = "\x00\x02\x00\x00\x00\x09bng"
 	// An IPv6 client and an IPv4 client with the same number have the same MAC address.
@@ -139,7 +140,7 @@ func TestStrangersAreNotJoined(t *testing.T) {
 	type changes = []fsm.Change
 	for name, tc := range map[string]struct {
 		six, four changes
-		want      string // the customers; 6:1 is six(1), and 4:1 is four(1)
+		want      string // the expected customers, separated by "; "; 6:1 stands for the lease of six(1), and 4:1 for the lease of four(1)
 	}{
 		"alone on a line": {changes{six(1, port6("p")+remote6("r"))}, changes{four(2, port4("p")+remote4("r"))}, "4:2 6:1"},
 		"a switch's remote-id on two ports": {

@@ -60,7 +60,7 @@ func (h *hit) rank() (rank int) {
 type hits struct {
 	view  binding.View
 	most  int
-	ranks [4][]hit // the hits of each rank. A list may hold one hit more than most, to show that there are more
+	ranks [4][]hit // the hits of each rank; a list may exceed the limit h.most by one hit, which shows that the limit was exceeded
 	seen  map[clientKey]bool
 }
 
@@ -84,7 +84,7 @@ func isLive(c *binding.Client) bool {
 	return slices.ContainsFunc(c.Entries, func(e binding.Entry) bool { return e.State == binding.Active })
 }
 
-// isBehind reports whether a client has one of a relay's leases.
+// isBehind reports whether at least one lease of the client belongs to the relay.
 func isBehind(c *binding.Client, relay *admin.RelayLeases) bool {
 	for i := range c.Entries {
 		if relay.Has(c.Link, &c.Entries[i]) {
@@ -163,7 +163,8 @@ func (h *hits) addSelected(field string, q binding.Query) (found bool) {
 	return found
 }
 
-// addByRelayID adds the clients whose relay has the text as its relay-id. The index also lists clients that have left that relay.
+// addByRelayID adds the clients whose relay has the search text as its relay-id. It compares each client with the text again, because the index also lists
+// clients that have left that relay.
 func (h *hits) addByRelayID(t *searchtext.Text, family binding.Family) (found bool) {
 	var c binding.Client
 	m := newMatcher(t)
@@ -175,7 +176,7 @@ func (h *hits) addByRelayID(t *searchtext.Text, family binding.Family) (found bo
 	return found
 }
 
-// addBehind adds the clients that have a relay's leases. It returns false if ctx ends first.
+// addBehind adds the clients that have a lease behind the relay. It returns false if ctx ends first.
 func (h *hits) addBehind(ctx context.Context, relay *admin.RelayLeases) (complete bool) {
 	return walk(ctx, h.view, binding.Query{By: binding.ByLinkAddress, Links: relay.Links}, func(c *binding.Client) bool {
 		if isBehind(c, relay) {

@@ -23,8 +23,10 @@ type matcher struct {
 	*searchtext.Text
 	ascii       bool   // whether the text is all ASCII
 	name, lower []byte // buffers for a host name, and for a value in lower case
-	left        bool   // the current lease has ended, and its client has another lease. So the client has left the ended lease's relay
-	best        match  // the best match in the current client
+	// left is true if the lease that is being compared has ended, and its client has another lease that is active. The client is then treated as having
+	// left the relay of the ended lease.
+	left bool
+	best match // the best match in the current client
 }
 
 func newMatcher(t *searchtext.Text) *matcher {
@@ -104,7 +106,7 @@ func (m *matcher) matchChain(c binding.Chain) {
 	var peer netip.Addr
 	m.matchRelayAddress(c.Sender())
 	for l := range c.Levels {
-		m.matchRelayAddress(peer) // the peer of the level before is this level's relay
+		m.matchRelayAddress(peer) // the peer-address in the previous (outer) level is the address of this level's relay
 		m.matchRelayAddress(l.Link)
 		m.matchOptions(l.Options)
 		peer = l.Peer

@@ -101,7 +101,8 @@ func (s *Service) Find(ctx context.Context, r *adminv1.FindRequest) (*adminv1.Fi
 	if left := s.node.PartialStatus().Left; left > 0 && view.Grace() > 0 {
 		a.keptUntil = now.Add(left)
 	}
-	if len(list) <= maxClients || !r.GetExport() { // a large export skips them: each client would be compared with each conflict, and the file shows none
+	// Add the conflicts, except to a large export. Each client would have to be compared with each conflict, and the exported file shows no conflicts.
+	if len(list) <= maxClients || !r.GetExport() {
 		a.conflicts = conflicts.GetConflicts()
 	}
 	list, relations, more := customers.selectCustomers(list, limits.customers)
@@ -113,12 +114,12 @@ func (s *Service) Find(ctx context.Context, r *adminv1.FindRequest) (*adminv1.Fi
 	return out, nil
 }
 
-// limits bound one answer.
+// limits holds the maximum sizes of one answer.
 type limits struct {
-	customers int // a client counts as a customer if its related clients were not looked for
+	customers int // the maximum number of customers; if related clients were not searched for, each client counts as one customer
 	hits      int // how many matching clients are enough to fill the answer
 	octets    int
-	exceeded  string // says that there are more
+	exceeded  string // the text for FindResponse.CutShort if there are more matches than the limits allow
 }
 
 func limitsOf(r *adminv1.FindRequest) limits {
@@ -126,7 +127,7 @@ func limitsOf(r *adminv1.FindRequest) limits {
 	if r.GetExport() {
 		most, octets = maxExported, clientinfo.MaxExport
 	}
-	if r.GetCustomers() { // both clients of a customer may match
+	if r.GetCustomers() { // allow two hits per customer, because its IPv4 client and its IPv6 client may both match
 		return limits{most, 2 * most, clientinfo.MaxExport, "too many customers match"}
 	}
 	return limits{most, most, octets, moreClientsThan(most)}
@@ -136,7 +137,7 @@ func moreClientsThan(n int) string {
 	return "more than " + binding.FormatCount(n, "client matches", "clients match")
 }
 
-// findBehind adds the clients behind a relay to found, and returns the relay's leases.
+// findBehind looks up the relay with the given name, and adds the clients behind it to the parameter found. It returns the relay's leases.
 func (s *Service) findBehind(ctx context.Context, view *store.View, name string, found *hits, out *adminv1.FindResponse) (relay *admin.RelayLeases, err error) {
 	cutShort, busy := s.scan(ctx, func(ctx context.Context) bool {
 		if relay, err = s.findRelay(ctx, view, name); err != nil {
@@ -241,7 +242,7 @@ type answerBuilder struct {
 	now       binding.Time
 	keptUntil binding.Time // until when partial answers keep leases that run out; else 0
 	names     *clientinfo.RelayNames
-	relay     *admin.RelayLeases // if set, only these leases are shown
+	relay     *admin.RelayLeases // if not nil, the answer shows only the leases of this relay
 	conflicts []*adminv1.Conflict
 }
 
