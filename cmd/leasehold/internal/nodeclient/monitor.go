@@ -14,8 +14,9 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// GetOverview asks the nodes in turn for an overview, until one knows a leader. If none does, it returns the overview in which most nodes
-// answered. With the certificate of an agent, the overview is made from the status alone, and its Node is empty.
+// GetOverview asks the nodes in turn for an overview, until it reaches a node that knows a leader. If no node knows a leader, it returns the overview in
+// which the most nodes answered. If the caller has the certificate of an agent, the overview is built from the cluster's status alone, and its field Node
+// is empty.
 func GetOverview(ctx context.Context, call *cli.AdminCall, maxAge time.Duration) (*adminv1.Overview, error) {
 	return getOverview(ctx, call, &adminv1.GetOverviewRequest{MaxAgeMs: uint64(maxAge.Milliseconds())})
 }
@@ -30,7 +31,7 @@ func getOverview(ctx context.Context, call *cli.AdminCall, r *adminv1.GetOvervie
 	feeder := isFeeder(call)
 	err = call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
 		var o *adminv1.Overview
-		if feeder { // the nodes would refuse and log the other call
+		if feeder { // an agent's certificate may not call GetOverview: the nodes would refuse the call and log it
 			o, err = overviewFromStatus(ctx, adminv1.NewAdminClient(conn))
 		} else {
 			o, err = adminv1.NewMonitorClient(conn).GetOverview(ctx, r)

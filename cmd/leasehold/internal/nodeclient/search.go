@@ -10,9 +10,9 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// Find asks the nodes in turn until a node confirms that it has the newest leases. If no node can, it returns the answer from the youngest copy. A
-// node of 0.8.0 knows no relay by name, and joins the families of only a few customers. If no newer node answers, the list of a relay and an export
-// of customers are marked as cut short.
+// Find sends the search to the nodes in turn, until a node confirms that it has the newest leases. If no node can confirm that, Find returns the answer
+// from the most recent copy of the leases. A node of version 0.8.0 cannot search by a relay's name, and it links the IPv4 and IPv6 clients of only a few
+// customers. So if only such nodes answer, Find marks a relay's list or an export of customers as cut short.
 func Find(ctx context.Context, call *cli.AdminCall, request *adminv1.FindRequest) (best *adminv1.FindResponse, err error) {
 	tooOld := func(r *adminv1.FindResponse) bool { return TooOld(request, r) }
 	isBetter := func(a, b *adminv1.FindResponse) bool {
@@ -43,7 +43,7 @@ func Find(ctx context.Context, call *cli.AdminCall, request *adminv1.FindRequest
 	return nil, err
 }
 
-// TooOld reports whether an answer is from a node that cannot give what the request asks for.
+// TooOld reports whether the answer r comes from a node whose version is too old to support the request.
 func TooOld(request *adminv1.FindRequest, r *adminv1.FindResponse) bool {
 	return request.GetRelay() != "" && r.RelayLeases == nil || request.GetExport() && request.GetCustomers() && !r.GetCustomers()
 }

@@ -12,7 +12,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// fixedSearch is a node that gives one answer to every search.
+// fixedSearch is a fake node that gives the same answer to every search.
 type fixedSearch struct {
 	adminv1.UnimplementedSearchServer
 	answer *adminv1.FindResponse
@@ -28,7 +28,7 @@ func TestAnOldNodeGivesNoWholeExport(t *testing.T) {
 		errtest.Must(t, err)
 		s := grpc.NewServer()
 		adminv1.RegisterSearchServer(s, fixedSearch{answer: answer})
-		go func() { _ = s.Serve(l) }() // it ends with Stop
+		go func() { _ = s.Serve(l) }() // Serve returns when the cleanup calls s.Stop
 		t.Cleanup(s.Stop)
 		return l.Addr().String()
 	}
