@@ -33,7 +33,7 @@ type round struct {
 	err       error          // the error of the first link that failed
 	aborted   bool           // no server answered, so the remaining links were not queried
 	partial   bool           // a link has had only partial answers
-	unwatched bool           // a link's answer may lack leases, because no agent watches their source
+	unwatched bool           // the answer for a link may be missing leases, because no agent watches their DHCP server
 	lacksEnds bool           // a query for the ends of missing leases has failed
 	open      []netip.Prefix // the links without a complete answer
 	inGrace   int            // how many leases stay although they have run out
@@ -55,7 +55,8 @@ func (s *service) runRound(ctx context.Context, dialTimeout time.Duration) (r ro
 	if !r.aborted {
 		r.lacksEnds = !s.askMissing(ctx, client, r.links, complete)
 	}
-	hasFollowed := last != nil && last.unwatched && !last.aborted && !last.lacksEnds // the changes since the last round have arrived
+	// If the last round was unwatched too, and got its ended leases, then all changes since that round have arrived. So askEnds is not needed again.
+	hasFollowed := last != nil && last.unwatched && !last.aborted && !last.lacksEnds
 	if r.unwatched && !r.aborted && !hasFollowed {
 		r.lacksEnds = !s.askEnds(ctx, client, r.open) || r.lacksEnds
 	}
@@ -63,7 +64,9 @@ func (s *service) runRound(ctx context.Context, dialTimeout time.Duration) (r ro
 		s.withTable(func(t *table.Table) {
 			t.EndRound(complete, began)
 			unanswered := r.open
-			if r.answered == 0 { // a cluster that knows none of the links may be a new one, which no agent has fed yet
+			// If no link was answered, treat all links as unanswered. A cluster that knows none of the links may be new, and may not have received any
+			// leases from an agent yet.
+			if r.answered == 0 {
 				unanswered = r.links
 			}
 			r.inGrace = t.Expire(began.Add(-lifetimeRounding), unanswered...)
@@ -157,7 +160,8 @@ func (s *service) askMissing(ctx context.Context, client requestor.Config, links
 	return hasEnds
 }
 
-// askEnds asks for the ended leases of links whose answers cannot show which leases have ended. It returns false if a query has failed.
+// askEnds queries the given links for leases that have ended, and applies these ends. It is for links whose answers may be incomplete, so that a missing
+// lease does not prove an end. It returns false if a query has failed.
 func (s *service) askEnds(ctx context.Context, client requestor.Config, links []netip.Prefix) bool {
 	since, news := oldestEnd(), changeSet{running: map[netip.Prefix]bool{}}
 	for _, link := range links {
@@ -169,7 +173,7 @@ func (s *service) askEnds(ctx context.Context, client requestor.Config, links []
 	return true
 }
 
-// oldestEnd returns the base time before which no cluster remembers the end of a lease.
+// oldestEnd returns the earliest base time for which a cluster may still remember ended leases.
 func oldestEnd() uint32 { return binding.Time(time.Now().Add(-maxEndRetention).UnixMilli()).BaseTime() }
 
 // askLink sends a bulk query for the clients of one link. If since is not nil, it asks only for clients that have changed since that base time.
@@ -245,8 +249,9 @@ func linkQuery(link netip.Prefix, since *uint32) requestor.Query {
 	return requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: link.Addr(), RelayData: true, BaseTime: true, StartTime: since}
 }
 
-// applyAnswer returns the function that stores the clients of a link's answer. While no agent watches, the router may know better than the cluster,
-// as after a restore from a backup.
+// applyAnswer returns the function that stores each client of a link's answer in the table. If no agent watches the DHCP server, the function treats the
+// answer as partial, and only fills gaps in the table. The router's leases may then be newer than the cluster's, for example after the cluster was
+// restored from a backup.
 func (s *service) applyAnswer(link netip.Prefix) func(*requestor.Client) {
 	var fillGaps func(*requestor.Client)
 	s.withTable(func(t *table.Table) { fillGaps = t.PartialAnswer(link, time.Now()) })

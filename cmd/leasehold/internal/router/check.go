@@ -202,7 +202,8 @@ func forwards(proc fs.FS) bool {
 	if setting(proc, "sys/net/ipv6/conf/all/forwarding") != 0 {
 		return true
 	}
-	// Since Linux 6.17 single interfaces can forward. A glob would list all settings of each, which takes a second for 4,000 sessions.
+	// Since Linux 6.17, forwarding can also be enabled for single interfaces. Do not use a glob to find that setting. A glob would list all settings of
+	// each interface, which takes a second for 4,000 sessions.
 	interfaces, _ := fs.ReadDir(proc, "sys/net/ipv6/conf")
 	return slices.ContainsFunc(interfaces, func(i fs.DirEntry) bool {
 		return setting(proc, "sys/net/ipv6/conf/"+i.Name()+"/force_forwarding") > 0

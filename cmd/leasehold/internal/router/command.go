@@ -126,7 +126,9 @@ func (f *flags) run(cmd *cobra.Command) (err error) {
 }
 
 func runOnce(ctx context.Context, s *service) error {
-	replied, _ := readState(s.cfg.StateFile, time.Now()) // only the service sees replies; only its user and root may read the file
+	// Only the running service sees the DHCP server's replies, so take them from its state file. Ignore an error, because only the service's user and root
+	// may read that file.
+	replied, _ := readState(s.cfg.StateFile, time.Now())
 	r, err := s.syncOnce(ctx, replied, nil)
 	switch {
 	case err != nil || r.Unanswered != nil:

@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	mostExchanges  = 1 << 14 // how many exchanges may wait while the kernel installs a large batch of routes
-	mostNewClients = 64      // how many clients may wait for their own query; the queries for changes find the rest
+	mostExchanges  = 1 << 14 // how many DHCP exchanges may be queued while the kernel installs a large batch of routes
+	mostNewClients = 64      // how many new clients may be queued for a query by client-id; further clients are left to the periodic queries for changes
 )
 
-// readReplies passes the DHCP server's replies to s.exchanges, until ctx ends or it cannot read them.
+// readReplies sends each observed reply of the DHCP server to the channel s.exchanges. It returns when ctx ends, or when reading fails.
 func (s *service) readReplies(ctx context.Context) {
 	err := reply.Read(ctx, func(e *table.Exchange) {
 		select {

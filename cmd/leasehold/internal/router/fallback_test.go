@@ -54,7 +54,8 @@ func TestRoutesStayWhileNoAgentWatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := siteWith(1, 2)
 		s.run(t, "", func(after func(time.Duration, int)) {
-			s.with(func() { s.blind, s.away, s.ends = true, true, nil }) // as after a restore from an early backup
+			// The cluster has no leases and no agent, as after a restore from an early backup.
+			s.with(func() { s.blind, s.away, s.ends = true, true, nil })
 			after(25*time.Hour, 2)
 			s.with(func() { s.ends = map[int]time.Time{3: time.Now()} })
 			after(time.Minute, 3)

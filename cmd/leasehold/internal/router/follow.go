@@ -86,7 +86,7 @@ func (s *service) follow(ctx context.Context) {
 			pause(ctx, f.nextBackoff(time.Second))
 		case r.aborted:
 			pause(ctx, f.nextBackoff(maxRoundBackoff))
-		case r.unwatched: // the warning should end soon after the agent is back
+		case r.unwatched: // keep the pause short, so that the warning about the missing agent ends soon after the agent is back
 			f.waitForNextRound(ctx, r, f.nextBackoff(min(s.cfg.PollInterval, max(maxRoundBackoff, 50*r.took))))
 		case r.err != nil, r.lacksEnds, r.answered == 0 && len(r.links) > 0: // the servers may learn of the links at any moment
 			f.waitForNextRound(ctx, r, f.nextBackoff(s.cfg.PollInterval))

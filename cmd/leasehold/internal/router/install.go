@@ -32,7 +32,8 @@ func (s *service) keepInstalled(ctx context.Context) error {
 			return nil
 		case <-s.tableChanged:
 		case e := <-s.exchanges:
-			if err, routes = s.readKernel(routes), false; err == nil { // the client's session may be newer than the last read
+			// Read the kernel's interfaces first, because the client's session may have begun after the last read.
+			if err, routes = s.readKernel(routes), false; err == nil {
 				s.noteExchanges(e)
 			}
 		case <-s.alive:

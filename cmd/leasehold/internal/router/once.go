@@ -60,7 +60,8 @@ func Examine(ctx context.Context, cfg config.Routes) (Examination, error) {
 // customers come and go, so only what is wrong both times counts.
 func examineAndConfirm(ctx context.Context, examine func(suspects map[netip.Prefix]bool) (Examination, error)) (Examination, error) {
 	e, err := examine(nil)
-	if err != nil || len(e.wrong) == 0 || !pause(ctx, time.Second+stateInterval(e.Routes)) { // the state file then has the replies that the service has seen
+	// Pause before the second examination, so that the running service has time to write the DHCP replies that it has seen to the state file.
+	if err != nil || len(e.wrong) == 0 || !pause(ctx, time.Second+stateInterval(e.Routes)) {
 		return e, err
 	}
 	second, err := examine(e.wrong)
@@ -112,7 +113,8 @@ func savedOverdue(stateFile string, now time.Time) (prefixes []netip.Prefix) {
 // onceRounds is the maximum number of rounds that syncOnce tries while no server answers. It tries again because the cluster may be electing a leader.
 const onceRounds = 3
 
-// syncOnce queries each link once, and changes the routes. It passes replied and saved to initTable.
+// syncOnce queries each link once, and changes the routes. The parameters replied and saved are leases from the state file. syncOnce first restores the
+// DHCP server's replies from the first list, and the leases themselves from the second list.
 func (s *service) syncOnce(ctx context.Context, replied, saved []*table.Lease) (Report, error) {
 	if err := s.initTable(replied, saved); err != nil {
 		return Report{}, err

@@ -15,18 +15,18 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// changesInterval is the longest time between two queries for the changes of a link. So a change arrives within ten seconds, including its way from
-// the DHCP server to the cluster.
+// changesInterval is the longest time between two queries for the changes of a link. The value is chosen so that a change reaches the router within ten
+// seconds, including the time that it needs from the DHCP server to the cluster.
 const changesInterval = 7 * time.Second
 
 // deliveryTime is the longest time that a lease usually needs to get from the DHCP server to the cluster.
 const deliveryTime = 300 * time.Millisecond
 
-// poller asks for the changes since a round. It does not report servers that fail, because the rounds do that.
+// poller queries the servers for the leases that have changed since the last round. It does not report servers that fail, because each round reports them.
 type poller struct {
 	*service
-	since   *uint32               // the base time of the last answers; nil if the servers send none, and so cannot list changes
-	due     time.Time             // of the next queries for changes
+	since   *uint32               // the base time of the last answers; nil if the servers send no base time, and therefore cannot list changes
+	due     time.Time             // when the next queries for changes are due
 	refused map[netip.Prefix]bool // the links for which the servers refuse queries for changes
 }
 
@@ -36,13 +36,14 @@ func (s *service) newPoller(last round) *poller {
 	return p
 }
 
-// scheduleAfter sets when to repeat the queries that started at the time began. A random part spreads the routers that have started together. A
-// router with thousands of links spends at most half of its time on these queries.
+// scheduleAfter sets the time of the next queries for changes. The parameter began is when the previous queries started. The interval has a random part,
+// so that routers that started together do not all ask at once. The interval is also at least twice as long as the previous queries took. So a router with
+// thousands of links spends at most half of its time on these queries.
 func (p *poller) scheduleAfter(began time.Time) {
 	p.due = began.Add(max(changesInterval-rand.N(changesInterval/7), 2*time.Since(began)))
 }
 
-// askForChanges asks each link for its changes since the last answers (RFC 7653 6.3.2), if that is due.
+// askForChanges queries each link for the leases that have changed since the last answers (RFC 7653 6.3.2). It does nothing before the time p.due.
 func (p *poller) askForChanges(ctx context.Context, keep *requestor.Connections) {
 	if p.since == nil || time.Now().Before(p.due) {
 		return
@@ -66,7 +67,7 @@ func (p *poller) askForChanges(ctx context.Context, keep *requestor.Connections)
 		case affectsOneLink(err):
 			isComplete = false
 		default:
-			return // the next queries return the ends again, together with any leases that replace them
+			return // drop the collected ends: the next queries return them again, together with any leases that replace them
 		}
 	}
 	news.applyEnds(p.applyNews)
@@ -75,8 +76,9 @@ func (p *poller) askForChanges(ctx context.Context, keep *requestor.Connections)
 	}
 }
 
-// askForNewClients asks for the leases of clients whose replies have passed the relay, if the table still lacks these leases. The queries for
-// changes would find them too late, or never: Kea's lease cache stores nothing when a client moves here from another router.
+// askForNewClients sends a query by client-id for each client that has just got a reply from the DHCP server, unless the table already has the client's
+// leases. The queries for changes would find these leases too late, or never. They never find a client that has moved here from another router if Kea uses
+// its lease cache, because Kea then stores no change.
 func (p *poller) askForNewClients(ctx context.Context, keep *requestor.Connections) {
 	for range len(p.newClients) {
 		c, isKnown := <-p.newClients, false
@@ -94,7 +96,8 @@ func (p *poller) askForNewClients(ctx context.Context, keep *requestor.Connectio
 	}
 }
 
-// begin returns the settings of a query. A subscription's changes then wait until release is called: see askingLinks.
+// begin takes the lock askingLinks, and returns the settings for a query. Changes from a subscription wait until the caller calls release, so that an
+// older answer cannot overwrite them.
 func (p *poller) begin(keep *requestor.Connections) (client requestor.Config, release func()) {
 	p.askingLinks <- struct{}{}
 	client = p.client
@@ -112,19 +115,19 @@ func isRefusal(err error) bool {
 	return anyStatus(err, func(s *requestor.StatusError) bool { return s.Status != dhcpv6.StatusQueryTerminated })
 }
 
-// changeSet holds the ends of leases back until all links have been asked. A lease that has moved to another link ends on its former link, but its
-// route must change in one step.
+// changeSet collects ended leases, so that they are applied only after all links have been queried. A lease that has moved to another link is reported as
+// ended on its former link. Applying that end at once would remove the route, but the route must change in one step.
 type changeSet struct {
 	running map[netip.Prefix]bool
 	ends    []end
 }
 
 type end struct {
-	requestor.Client // only its leases that have ended
+	requestor.Client // the client, with only those of its leases that have ended
 	link             netip.Prefix
 }
 
-// holdEnds takes the ended leases out of c. It reports whether any lease is left.
+// holdEnds removes the ended leases from c, and saves them for applyEnds. It reports whether c still has a lease.
 func (s *changeSet) holdEnds(c *requestor.Client, link netip.Prefix) bool {
 	e := end{link: link}
 	c.Prefixes = slices.DeleteFunc(c.Prefixes, func(p requestor.Prefix) bool {
@@ -150,7 +153,7 @@ func (s *changeSet) holdEnds(c *requestor.Client, link netip.Prefix) bool {
 	return len(c.Prefixes)+len(c.Addresses) > 0
 }
 
-// applyEnds applies the ends that were held back. It skips a lease that is still running on some link.
+// applyEnds passes the ended leases that holdEnds has saved to the function apply. It skips a lease that was also reported as active on some link.
 func (s *changeSet) applyEnds(apply func(*requestor.Client, netip.Prefix)) {
 	for _, e := range s.ends {
 		e.Prefixes = slices.DeleteFunc(e.Prefixes, func(p requestor.Prefix) bool { return s.running[p.Prefix] })
@@ -161,8 +164,8 @@ func (s *changeSet) applyEnds(apply func(*requestor.Client, netip.Prefix)) {
 
 func hostPrefix(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a, a.BitLen()) }
 
-// watchBaseTime makes client record the base times of its answers. The returned function gives the earliest base time so far, or nil. The answers
-// may lack changes from that time on.
+// watchBaseTime sets a callback in client that records the base time of each answer. The returned function gives the earliest base time so far, or nil if
+// there was none. Changes from that time on may be missing from the answers.
 func watchBaseTime(client *requestor.Config) func() *uint32 {
 	var mu sync.Mutex
 	var earliest *uint32

@@ -50,9 +50,9 @@ type service struct {
 	client         requestor.Config
 	unknown        []netip.Prefix // links that the server did not know in the last round
 	trouble        string         // why the last round failed
-	inGrace        bool           // whether routes were in their grace time after the last round
-	refusesClients bool           // the servers do not allow this router queries by client-id
-	unlistedQueue  []netip.Prefix // the links of unlisted interfaces that are still to be asked for in this pass
+	inGrace        bool           // whether the last round kept routes of leases that had run out (see table.Config.Grace)
+	refusesClients bool           // whether the servers refuse this router's queries by client-id
+	unlistedQueue  []netip.Prefix // the links that askUnlisted has yet to query; they belong to interfaces that the configuration does not list
 
 	// Only the goroutine that installs routes uses these fields.
 	silent         map[table.Route]bool
@@ -72,12 +72,12 @@ type service struct {
 	unlisted  map[netip.Prefix][]table.Route        // by the link of an unlisted interface: routes that some of its customers need
 	partialAt map[netip.Prefix]map[string]time.Time // by link and server: when the last partial answer was read
 
-	exchanges      chan *table.Exchange // of clients with the DHCP server, as they pass the relay
-	newClients     chan newClient       // the clients in these exchanges whose leases the table lacks
-	tableChanged   chan struct{}        // the table has changed
-	kernelChanged  chan struct{}        // the kernel has changed
-	newLinks       chan struct{}        // there may be a link that has not been queried yet
-	unlocatedLease chan struct{}        // the subscription has reported a lease that may be this router's
+	exchanges      chan *table.Exchange // the clients' exchanges with the DHCP server, as readReplies observes them at the relay
+	newClients     chan newClient       // the clients that have just got a prefix for which the table has no lease yet
+	tableChanged   chan struct{}        // signals that the table has changed
+	kernelChanged  chan struct{}        // signals that the kernel's interfaces or routes have changed
+	newLinks       chan struct{}        // signals that there may be a link that has not been queried yet
+	unlocatedLease chan struct{}        // signals that the subscription has reported a lease that may be behind this router
 	firstRoundDone chan struct{}        // closed when the first round is over
 	alive          chan struct{}        // the install loop receives from it, which proves that the loop is not stuck
 	ready          chan struct{}
@@ -176,8 +176,8 @@ func (s *service) Run(ctx context.Context) error {
 	return errors.Join(err, watchErr)
 }
 
-// initTable fills the table at the start. It reads the kernel's routes, and then restores two lists of leases. From replied it restores only the
-// DHCP server's replies. From saved it restores the leases themselves.
+// initTable fills the table at the start. It reads the kernel's routes, and then restores data from two lists of leases. From the parameter replied it
+// restores only the DHCP server's replies. From the parameter saved it restores the leases themselves.
 func (s *service) initTable(replied, saved []*table.Lease) error {
 	if err := s.readKernel(true); err != nil {
 		return err

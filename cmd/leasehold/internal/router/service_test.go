@@ -37,7 +37,7 @@ type site struct {
 	away    bool              // the agent: leases that have run out are overdue
 	noSpans bool              // a query for a span of time gets no answer
 	alone   bool              // the server gives partial answers
-	blind   bool              // no agent watches
+	blind   bool              // the server's answers say that no agent watches the DHCP server
 	others  map[string]*site  // further servers, by address
 	log     logtest.Buffer
 	queries int

@@ -26,10 +26,10 @@ type stateHeader struct {
 	Format int       `json:"format"`
 	Saved  time.Time `json:"saved"`
 	Leases int       `json:"leases"`
-	Boot   string    `json:"boot,omitempty"` // the indexes of interfaces are valid only within one boot
+	Boot   string    `json:"boot,omitempty"` // the bootID when the file was written; saved interface indexes are valid only within that boot
 }
 
-// bootID identifies the present boot of the kernel. It is empty if that is not known.
+// bootID returns the kernel's identifier for the current boot, or "" if the identifier cannot be read.
 func bootID() string {
 	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	return string(bytes.TrimSpace(id))
@@ -103,7 +103,7 @@ func encodeState(to io.Writer, leases []*table.Lease, now time.Time) error {
 		}
 		if l.Reply != nil {
 			saved.Reply = new(*l.Reply)
-			saved.Reply.At = now.Add(l.Reply.At.Sub(now)).UTC() // exact, because it is compared with the begin of its session
+			saved.Reply.At = now.Add(l.Reply.At.Sub(now)).UTC() // not rounded, because this time is compared with the start of the client's session
 		}
 		if err := encoder.Encode(&saved); err != nil {
 			return err
@@ -141,7 +141,7 @@ func (s *service) keepStateFile(ctx context.Context, saved uint64) {
 	}
 }
 
-// stateInterval returns the shortest time between two writes of a state file with so many leases.
+// stateInterval returns the shortest time between two writes of a state file that has the given number of leases.
 func stateInterval(leases int) time.Duration {
 	return min(max(time.Duration(leases)*time.Second/5000, time.Second), time.Minute)
 }

@@ -44,7 +44,7 @@ func TestASavedSessionHoldsUntilTheNextBoot(t *testing.T) {
 	saved, err := os.ReadFile(file)
 	errtest.Must(t, err)
 	for boot, want := range map[string]int{bootID(): 7, "another": 0} {
-		if boot == "" { // this system does not say
+		if boot == "" { // this system has no boot ID
 			continue
 		}
 		errtest.Must(t, os.WriteFile(file, []byte(strings.Replace(string(saved), bootID(), boot, 1)), 0o600))

@@ -10,29 +10,29 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// Each reply is paired with the client's message, because only that message shows for certain which interface the client is on. A reply names
-// the interface by an address or an Interface-Id. When the reply arrives, these may already belong to a newer session. Also, anybody can send a
-// reply that answers no message.
+// This file pairs each reply with the client's message that it answers, because only that message shows for certain which interface the client is on. A
+// reply names the interface by an address or an Interface-Id. When the reply arrives, that address or Interface-Id may already belong to a newer session.
+// Also, anybody can send a forged reply that answers no message.
 
 const (
-	// A message is remembered for at least requestAge, unless mostRequests others follow it sooner.
+	// A client's message is remembered for at least requestAge. It may be forgotten sooner if mostRequests newer messages arrive.
 	requestAge   = 30 * time.Second
 	mostRequests = 1 << 16
 
 	optionIANA dhcpv6.OptionCode = 3  // RFC 8415 21.4
 	optionIAPD dhcpv6.OptionCode = 25 // RFC 8415 21.21
-	iaHeader                     = 12 // IAID, T1 and T2
+	iaHeader                     = 12 // the length in octets of the fields IAID, T1 and T2 at the start of both options
 )
 
 // request identifies a client's message, by the fields that the reply repeats.
 type request struct {
 	peer netip.Addr
 	id   dhcpv6.TransactionID
-	duid uint64 // its hash
+	duid uint64 // a hash of the client's DUID
 }
 
 type arrival struct {
-	index int // of the interface
+	index int // the index of the interface on which the message arrived
 	at    time.Time
 }
 
@@ -45,14 +45,14 @@ type matcher struct {
 
 func newMatcher() *matcher { return &matcher{seed: maphash.MakeSeed(), newer: map[request]arrival{}} }
 
-// take reads a message that has come from the source address. It returns an exchange if the message answers an earlier message and grants a lease,
-// and otherwise nil.
+// take processes one DHCPv6 message from the address source. If the message is a reply that answers an earlier message and grants a lease, take returns
+// the exchange. Otherwise it returns nil.
 func (m *matcher) take(message []byte, source netip.Addr, got arrival) *table.Exchange {
 	if got.at.Sub(m.newerSince) > requestAge || len(m.newer) >= mostRequests {
 		m.newer, m.older, m.newerSince = map[request]arrival{}, m.newer, got.at
 	}
 	levels, inner, err := dhcpv6.ParseRelayChain(message)
-	if err != nil { // a client's own message has no levels
+	if err != nil { // not a relay message: treat it as a message that comes directly from a client
 		inner = message
 	}
 	msg, err := dhcpv6.ParseMessage(inner)
@@ -84,7 +84,7 @@ func (m *matcher) take(message []byte, source netip.Addr, got arrival) *table.Ex
 	return e
 }
 
-// addGrants adds the prefixes and addresses to which the options of a reply give a lifetime.
+// addGrants adds to e the prefixes and addresses that the options of a reply grant. It skips those whose valid lifetime is 0.
 func addGrants(e *table.Exchange, options dhcpv6.Options) {
 	for kind, ia := range options.All() {
 		if (kind != optionIANA && kind != optionIAPD) || len(ia) < iaHeader {

@@ -1,5 +1,5 @@
-// Package reply reads the DHCPv6 messages that reach this machine's relay, and pairs each reply of a server with the client's message that it
-// answers. It is no relay: it sends nothing, and the relay program gets the same packets.
+// Package reply reads the DHCPv6 messages that reach this machine's relay, and pairs each reply of a server with the client's message that it answers. The
+// package only observes: it sends nothing, and the relay program still gets the same packets.
 package reply
 
 import (
@@ -22,15 +22,16 @@ import (
 const (
 	relayPort     = 547 // RFC 8415 7.2
 	udpHeader     = 8
-	receiveBuffer = 8 << 20 // octets, if net.core.rmem_max allows it
+	receiveBuffer = 8 << 20 // the requested size of the socket's buffer in octets; the kernel limits it to net.core.rmem_max
 )
 
-// Read calls found for each exchange in which a server grants a lease, until ctx ends. It then returns nil. It needs CAP_NET_RAW.
+// Read calls the function found for each exchange in which a server grants a lease. It runs until ctx ends, and then returns nil. It needs the capability
+// CAP_NET_RAW.
 //
-// A raw socket gets only the packets that are addressed to this machine and have passed its firewall. A packet socket would also cost time for
-// each packet that the router forwards.
+// Read uses a raw socket, which gets only the packets that are addressed to this machine and have passed its firewall. A packet socket would also cost
+// time for each packet that the router forwards.
 func Read(ctx context.Context, found func(*table.Exchange)) error {
-	socket, err := net.ListenIP("ip6:17", nil) // UDP
+	socket, err := net.ListenIP("ip6:17", nil) // 17 is the protocol number of UDP
 	if err != nil {
 		return fmt.Errorf("open a raw socket: %w", err)
 	}
@@ -40,7 +41,7 @@ func Read(ctx context.Context, found func(*table.Exchange)) error {
 	if err := configure(conn); err != nil {
 		return fmt.Errorf("set up the raw socket: %w", err)
 	}
-	_ = socket.SetReadBuffer(receiveBuffer) // a smaller buffer is enough unless thousands of clients ask at once
+	_ = socket.SetReadBuffer(receiveBuffer) // ignore an error: a smaller buffer is enough unless thousands of clients ask at once
 	raw, err := socket.SyscallConn()
 	if err != nil {
 		return fmt.Errorf("set up the raw socket: %w", err)
@@ -62,8 +63,8 @@ func Read(ctx context.Context, found func(*table.Exchange)) error {
 	}
 }
 
-// receive waits for a packet, and returns its length, its source and the index of its interface. Package net would also look up the name of the
-// interface. That lookup lists all interfaces after each new session.
+// receive waits for a packet, and returns its length, its source and the index of its interface. It calls recvmsg directly, because package net would also
+// look up the name of the interface. After each new session, that lookup would list all interfaces again.
 func receive(raw syscall.RawConn, packet, control []byte) (n int, source netip.Addr, index int, err error) {
 	var controlSize int
 	var from unix.Sockaddr
@@ -79,9 +80,9 @@ func receive(raw syscall.RawConn, packet, control []byte) (n int, source netip.A
 	return n, netip.AddrFrom16(from.(*unix.SockaddrInet6).Addr), parsed.IfIndex, err
 }
 
-// configure asks for the packets to the relay's port, each with its interface.
+// configure makes the socket receive only packets to the relay's UDP port, and report the interface on which each packet arrived.
 func configure(conn *ipv6.PacketConn) error {
-	const destinationPort = 2 // its offset in the UDP header
+	const destinationPort = 2 // the offset of the destination port in the UDP header
 	filter, err := bpf.Assemble([]bpf.Instruction{
 		bpf.LoadAbsolute{Off: destinationPort, Size: 2}, bpf.JumpIf{Val: relayPort, SkipFalse: 1}, bpf.RetConstant{Val: 1<<32 - 1}, bpf.RetConstant{},
 	})

@@ -7,8 +7,9 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// With an interface for each customer, the route of the link leads to only one of them, or to none. A leased address then gets a host route, by
-// the rules of a prefix. The addresses of an ordinary link are not even stored.
+// This file handles host routes for leased addresses. If each customer has its own interface on a shared link, the route of the link leads to only one of
+// these interfaces, or to none. Each leased address then gets a host route, by the same rules as a delegated prefix. On an ordinary link, leased addresses
+// need no route, and the table does not store them.
 //
 // The next hop of a host route is the address itself, unless it is behind a further relay. Linux refuses a route through an address whose own
 // route has a gateway.

@@ -18,8 +18,8 @@ const (
 	FurtherRelay                      // it came through a relay that Config.Further does not allow
 	NoPeer                            // the kernel does not know who is at the other end of the session
 	SessionOver                       // the session in which the client got it has ended
-	NoProof                           // the client may be in a session, but nothing proves in which
-	Reassigned                        // the DHCP server has given it to another client, and the servers lack that lease
+	NoProof                           // the client may be in a session, but nothing proves which session that is
+	Reassigned                        // the DHCP server has given the prefix to another client, and the leasequery servers do not have that lease
 	NotInAnswer                       // the servers lack it
 	UnknownLink                       // the servers do not know its link
 	KernelRefuses                     // see Table.Refused
@@ -42,13 +42,15 @@ func (t *Table) Problems() iter.Seq[Problem] {
 	}
 }
 
-// explainSession corrects the cause of a problem with a lease's route. The customer may have hung up, or may be in a session that has no route.
-// unrouted is the oldest session without a route, or nil.
+// explainSession returns the placement x of the lease l, with a more exact cause if the problem concerns a session. The customer may have hung up
+// (SessionOver), or may be in a session that has no route (NoProof). The parameter unrouted is the oldest session without a route, or nil.
 func (t *Table) explainSession(l *Lease, x placement, unrouted *port) placement {
-	if x.cause == NoProof && len(t.routesOn[t.byName[x.dependencies[0].name]]) > 0 { // the matching session belongs to another customer
+	// The session that fits the relay data already has routes, so it belongs to another customer.
+	if x.cause == NoProof && len(t.routesOn[t.byName[x.dependencies[0].name]]) > 0 {
 		x.cause = SessionOver
 	}
-	// A session takes its interface and its address with it, and its lease stays. Nothing shows afterwards that the interface was a session.
+	// When a session ends, its interface and its address disappear, but its lease stays. Nothing shows afterwards that the interface was a session. So on
+	// a router that has had sessions, assume that a missing interface or address means an ended session.
 	isGone := x.cause == NoInterface || x.cause == NoAddress
 	if isGone && len(t.sessionAddresses) > 0 && x.route == (Route{}) {
 		x.cause = SessionOver

@@ -63,9 +63,9 @@ func transactionOf(c *requestor.Client) uint32 {
 	return max(c.BaseTime-min(c.LastTransaction, c.BaseTime), 1)
 }
 
-// isOlder reports whether the last transaction of the reported client c is older than the transaction of the stored lease l. Both times are
-// computed from whole seconds, so a newer transaction may seem one second older. If c is a reported change, that second is
-// tolerated, because a change is always new.
+// isOlder reports whether the last transaction of the reported client c is older than the transaction of the stored lease l. Both times are computed from
+// whole seconds, so a newer transaction may seem one second older. If isChange is true, c was reported as a change. isOlder then ignores a difference of
+// one second, because a change is always new.
 func isOlder(c *requestor.Client, l *Lease, isChange bool) bool {
 	slack := uint32(0)
 	if isChange {

@@ -78,10 +78,10 @@ func (t *Table) setInterface(index int, i *Interface) {
 	}
 }
 
-// Matches reports whether one of the patterns matches the name of an interface. As in a shell, both [!a] and [^a] match any character but a.
+// Matches reports whether one of the patterns matches the name of an interface. As in a shell, both [!x] and [^x] match any character except "x".
 func Matches(patterns []string, name string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool {
-		ok, _ := path.Match(strings.ReplaceAll(pattern, "[!", "[^"), name) // a wrong pattern matches nothing
+		ok, _ := path.Match(strings.ReplaceAll(pattern, "[!", "[^"), name) // a malformed pattern matches nothing
 		return ok
 	})
 }
@@ -237,7 +237,8 @@ func (t *Table) indexCustomerAddress(a netip.Prefix, index int, add bool) {
 	t.onLengths = withLength(t.onLengths, a.Bits())
 	if l := t.addLink(t.linkOf(a)); add {
 		if !l.shared && len(t.onLink[a.Masked()]) > 1 {
-			l.shared, t.newLinks = true, append(t.newLinks, t.linkOf(a).Masked()) // ask for the link again, to get its addresses
+			// The link has just become shared, so its leased addresses need host routes. Query the link again to get these addresses.
+			l.shared, t.newLinks = true, append(t.newLinks, t.linkOf(a).Masked())
 		}
 		delete(l.departed, a.Addr())
 		l.address = a.Addr()

@@ -19,7 +19,8 @@ func (t *Table) Apply(c *requestor.Client, asked netip.Prefix, now time.Time) (u
 	return t.apply(c, asked, !asked.IsValid(), now)
 }
 
-// ApplyNews stores a client that a query has found on a link between two rounds. It treats the client as Apply treats a subscription's change.
+// ApplyNews stores the client c, which a query for the link has returned between two rounds. It treats c as a change, in the same way as Apply treats a
+// client from a subscription.
 func (t *Table) ApplyNews(c *requestor.Client, link netip.Prefix, now time.Time) {
 	t.apply(c, link, true, now)
 }
@@ -41,7 +42,7 @@ func (t *Table) apply(c *requestor.Client, asked netip.Prefix, isChange bool, no
 		l, old, same := t.reportedLease(found, c, p, now)
 		switch {
 		case p.Valid == 0 && (old == nil || !same && old.adopted == nil): // the end of a former client's lease has come late
-		case p.Valid == 0 && isOlder(c, old, true): // an older copy of the lease, from a backup, has expired
+		case p.Valid == 0 && isOlder(c, old, true): // the reported end is for an older copy of the lease, for example from a backup
 			t.doubts[l.Prefix], t.dirty[l.Prefix] = doubt{why: whyOlder}, struct{}{}
 		case p.Valid == 0:
 			t.endLease(l.Prefix, now)
@@ -226,7 +227,7 @@ func (t *Table) removeLease(p netip.Prefix) {
 	delete(t.doubts, p)
 	t.leaseTree.Delete(p)
 	t.countInterfaceID(l, -1)
-	t.park(p, l.Reply) // the reply for the next lease may arrive before the end of the former lease
+	t.park(p, l.Reply) // keep the reply: it may be for the next lease of the prefix, and may have arrived before the end of this lease
 	t.dirty[p] = struct{}{}
 	t.version++
 	if l.Overdue {

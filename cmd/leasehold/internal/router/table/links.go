@@ -16,7 +16,7 @@ type link struct {
 	further    bool       // the link is behind another relay (Config.Further)
 	interfaces int        // how many addresses the router's customer interfaces have on this link
 	answered   uint32     // the last round in which a server reported all clients of this link
-	answeredAt time.Time  // when that was
+	answeredAt time.Time  // when a server last reported all clients of this link
 	asked      uint32     // the last round in which this link was queried
 	shared     bool       // several interfaces have been on this link at the same time
 	lastAnswer evidence   // the transaction times in the newest answer for this link
@@ -50,9 +50,10 @@ func (t *Table) identifiesPort(a netip.Addr) bool {
 	return l != nil && l.departed[a]
 }
 
-// needsID reports whether an Interface-Id is needed besides the link-address a, because several interfaces have had that address at once. The result
-// stays true while only one interface has the address, as early in a start. An address that moves is also on two interfaces for a moment. That case
-// does not count: all its leases have the same Interface-Id.
+// needsID reports whether the link-address a is not enough to identify an interface, so that a lease also needs an Interface-Id. This is the case if
+// several interfaces have had the address at the same time. The result stays true even while only one interface has the address, for example early after a
+// start. An address that moves between two interfaces is also on both for a moment. needsID returns false for such an address, and recognizes it because
+// all its leases have the same Interface-Id.
 func (t *Table) needsID(a netip.Addr) bool {
 	isOfSessions := t.sessionAddresses[a] && !t.config.SubscriberAddresses
 	return t.sharedAddresses[a] && (isOfSessions || len(t.idsAt[a]) > 1)
@@ -157,8 +158,8 @@ func overlapping(tree *bart.Lite, p netip.Prefix) iter.Seq[netip.Prefix] {
 	}
 }
 
-// LinkOf returns the link of a client with these levels of relay data. The address in the result is the link-address for queries. The result is
-// invalid if there is no such link.
+// LinkOf returns the link of a client whose relay data has the given levels. The result is not masked: its address is the link-address to use in queries.
+// The result is invalid if the table has no such link.
 func (t *Table) LinkOf(levels []Level) netip.Prefix {
 	p, _ := longestMatch(t.links, t.lengths, clientLink(levels))
 	return netip.PrefixFrom(clientLink(levels), p.Bits())

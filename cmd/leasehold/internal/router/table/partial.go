@@ -11,10 +11,11 @@ import (
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
-// A node that is cut off, or has no news from an agent, sends the leases that it had. The router may know better, so such a partial answer only
-// fills gaps.
+// This file handles partial answers. A node gives a partial answer if it is cut off from the cluster, or gets no updates from an agent. The answer has the
+// leases that the node last knew. The router's own leases may be newer, so a partial answer only fills gaps in the table.
 
-// An end is remembered for the grace time, within these bounds. By default, a node gives partial answers for as long as minEndMemory.
+// The table remembers an ended lease for Config.Grace, but at least for minEndMemory and at most for maxEndMemory. minEndMemory equals the default time
+// for which a node gives partial answers.
 const minEndMemory, maxEndMemory = 24 * time.Hour, 7 * 24 * time.Hour
 
 // PartialAnswer returns a function that stores the clients of one partial answer for a link. asked is when the query was sent.
@@ -83,8 +84,8 @@ func (t *Table) forgetEnds(now time.Time) {
 	maps.DeleteFunc(t.parked, func(p netip.Prefix, r *Reply) bool { return t.leases[p] == nil && now.Sub(r.At) > minEndMemory })
 }
 
-// State returns what Restore needs: the result of Leases, the notes about ends, and the parked replies. Each reply is stored as a note that records
-// no end.
+// State returns what must be saved for Restore: the result of Leases, the records of ended leases, and the replies that wait for their lease (t.parked).
+// Each such reply is stored as a Lease with both Ended and Reply set. That entry only carries the reply, and does not mean that a lease has ended.
 func (t *Table) State() []*Lease {
 	all := slices.AppendSeq(t.Leases(), maps.Values(t.ended))
 	for p, r := range t.parked {

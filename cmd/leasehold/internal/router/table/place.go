@@ -76,19 +76,21 @@ func (t *Table) place(l *Lease) placement {
 			x = noRoute(dependency{name: i.Name}, NoProof, "its relay data fits %s, but may be from an earlier session", i.Name)
 		}
 	}
-	if t.config.SubscriberAddresses && len(levels) == 1 { // the next session may have any interface
+	// The subscriber's next session may get any interface. So place the lease again when any interface on the link of the subscriber's address changes.
+	if t.config.SubscriberAddresses && len(levels) == 1 {
 		x.dependencies = [2]dependency{linkDependency(levels[0].Link), x.dependencies[0]}
 	}
 	return x
 }
 
-// mayReturnTo reports whether a former route of the prefix may lead to the interface. A session that has lost the route may now belong to the next
-// customer.
+// mayReturnTo reports whether a former route of the prefix p may be used again on the interface i. For a session, this is allowed only while the route is
+// still installed there. A session that has lost the route may belong to the next customer by now.
 func (t *Table) mayReturnTo(p netip.Prefix, i *port) bool {
 	return !i.Session || t.installed[p].Index == i.Index
 }
 
-// placeByRelayData finds the route that the relay data names. levels is the result of ownLevels.
+// placeByRelayData finds the route of a lease from its relay data, or from its client's address if there is no relay data. The parameter levels is the
+// result of ownLevels.
 func (t *Table) placeByRelayData(l *Lease, levels []Level) placement {
 	if len(levels) == 0 {
 		if !l.Address.IsValid() {
@@ -103,7 +105,8 @@ func (t *Table) placeByRelayData(l *Lease, levels []Level) placement {
 	inner := clientLink(levels[1:])
 	i, x := t.ingressPort(levels[0], inner)
 	if i == nil {
-		if x.dependencies[1] = linkDependency(levels[0].Peer); inner.IsValid() { // an uplink with that address would make it an upstream relay's level
+		// The placement also depends on the peer-address. If an uplink gets that address, ownLevel will treat this level as written by an upstream relay.
+		if x.dependencies[1] = linkDependency(levels[0].Peer); inner.IsValid() {
 			x.why += "; if a relay is between this router and the DHCP server, set upstream_relays"
 			if x.cause == NoAddress {
 				x.cause = UpstreamRelay
@@ -117,7 +120,8 @@ func (t *Table) placeByRelayData(l *Lease, levels []Level) placement {
 	return t.routeOn(l, levels[0].Peer, i)
 }
 
-// mayRelayFor reports whether a relay behind the interface may name the link-address. link is zero if no such relay has written a link-address.
+// mayRelayFor reports whether a further relay behind the interface i is allowed to use the link-address in the parameter link. That parameter is zero if
+// no further relay has written a link-address, and the result is then true.
 func (t *Table) mayRelayFor(i *port, link netip.Addr) bool {
 	if !link.IsValid() || i.isOn(link) {
 		return true
@@ -258,7 +262,8 @@ func (t *Table) routeOn(l *Lease, via netip.Addr, i *port) placement {
 	if n := slices.IndexFunc(t.servers, l.Prefix.Contains); n >= 0 {
 		return noRoute(c, WrongLease, "it contains the address of the server %v", t.servers[n])
 	}
-	if levels := t.ownLevels(l); l.IsAddress && len(levels) > 0 && !clientLink(levels[1:]).IsValid() { // see address.go
+	// The next hop of a host route is the address itself, unless the client is behind a further relay. address.go gives the reason.
+	if levels := t.ownLevels(l); l.IsAddress && len(levels) > 0 && !clientLink(levels[1:]).IsValid() {
 		via = l.Prefix.Addr()
 	}
 	return placement{route: Route{Prefix: l.Prefix, Via: via, Index: i.Index, Metric: t.config.Metric}, dependencies: [2]dependency{c, c}}

@@ -81,7 +81,8 @@ func (t *Table) Plan() (changes []Change, problems []Problem) {
 	}
 	var removals []Change
 	prefixes := slices.AppendSeq(make([]netip.Prefix, 0, len(t.dirty)), maps.Keys(t.dirty))
-	slices.SortFunc(prefixes, func(a, b netip.Prefix) int { // the next hop of a prefix may need its host route first
+	// Sort host routes (/128) first. The kernel may need the host route to a next hop before it accepts a prefix's route through that next hop.
+	slices.SortFunc(prefixes, func(a, b netip.Prefix) int {
 		return cmp.Or(cmp.Compare(b.Bits()/128, a.Bits()/128), a.Compare(b))
 	})
 	for i, p := range prefixes {

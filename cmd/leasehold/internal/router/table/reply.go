@@ -7,30 +7,32 @@ import (
 	"time"
 )
 
-// Kea keeps a lease's former relay data when a Request gets that lease. The server's reply has the present relay data. But a reply only says where a
-// lease is. A prefix has no route until a leasequery server has the lease, with the same client.
+// This file uses the DHCP server's replies to find out where a client is now. The relay data in a lease can be outdated: when a client gets its existing
+// lease again with a Request, Kea keeps the former relay data. The server's reply always has the current relay data. But a reply alone creates no route. A
+// prefix gets a route only when a leasequery server also reports its lease, for the same client.
 
-// mostParkedReplies bounds the replies that wait for their lease.
+// mostParkedReplies limits how many replies the table keeps for leases that no leasequery server has reported yet.
 const mostParkedReplies = 1 << 18
 
 // Exchange is a client's message to this router's relay, and the DHCP server's reply to it.
 type Exchange struct {
 	DUID                []byte
-	Prefixes, Addresses []netip.Prefix // what the reply grants
-	Levels              []Level        // of the Relay-Reply; the first is this router's
-	Client, Server      int            // the indexes of the interfaces on which the two messages have arrived
+	Prefixes, Addresses []netip.Prefix // the prefixes and addresses that the reply grants
+	Levels              []Level        // the relay levels of the Relay-Reply; the first level is that of this router's relay
+	Client, Server      int            // the indexes of the interfaces on which the client's message and the server's reply arrived
 	Asked, Answered     time.Time
 }
 
-// Reply is where the last reply for a prefix went.
+// Reply records to which client, and through which relays, the DHCP server sent its last reply for a prefix.
 type Reply struct {
 	DUID    []byte    `json:"duid"`
-	Levels  []Level   `json:"levels"` // the first is this router's
+	Levels  []Level   `json:"levels"` // the first level is that of this router's relay
 	At      time.Time `json:"at"`
-	Session int       `json:"session,omitempty"` // the index of the client's interface, if that is a session; valid until the next boot
+	Session int       `json:"session,omitempty"` // the index of the client's interface if that is a session, else 0; valid until the next boot
 }
 
-// NoteExchange stores where the reply of e went, and reports whether it has stored that. It ignores a reply that a customer may have forged.
+// NoteExchange records where the reply in the exchange e was sent, and reports whether it has accepted the reply. It ignores a reply that a customer may
+// have forged.
 func (t *Table) NoteExchange(e *Exchange) bool {
 	client := t.customerPort(t.InterfaceName(e.Client))
 	if client == nil || !t.mayLeadToServer(e.Server, client) || !t.mayRelayFor(client, clientLink(e.Levels[1:])) {
@@ -38,7 +40,8 @@ func (t *Table) NoteExchange(e *Exchange) bool {
 	}
 	r := &Reply{DUID: e.DUID, Levels: e.Levels, At: e.Answered}
 	if client.Session {
-		if r.Session = client.Index; !client.wasUpAt(e.Asked) { // the interface has passed to the next customer meanwhile
+		// Ignore the reply if the session began after the client's message. The interface then belongs to the next customer.
+		if r.Session = client.Index; !client.wasUpAt(e.Asked) {
 			return false
 		}
 	}
@@ -63,14 +66,15 @@ func (t *Table) Has(p netip.Prefix, duid []byte) bool {
 	return t.leases[p] != nil && bytes.Equal(t.leases[p].DUID, duid)
 }
 
-// mayLeadToServer reports whether the DHCP server may be behind the interface with the index: no customer is known to be there. The interface may
-// belong to another VRF.
+// mayLeadToServer reports whether the DHCP server may be behind the interface with the given index. This is the case if no customer is known to be behind
+// that interface. The interface may be unknown to the table, because it may belong to another VRF.
 func (t *Table) mayLeadToServer(index int, client *port) bool {
 	p := t.customerPort(t.InterfaceName(index))
 	return p == nil || (t.listsUplinks() && p != client && !p.Session && len(t.routesOn[p.Index]) == 0)
 }
 
-// findReply returns the reply that counts for the lease l, or nil. A reply no longer counts if the server has written relay data later.
+// findReply returns the DHCP server's reply that shows where the client of the lease l is, or nil. It ignores a reply if the server wrote the lease's
+// relay data after that reply.
 func (t *Table) findReply(l *Lease) *Reply {
 	r := t.parked[l.Prefix]
 	if !r.isFor(l) && t.Has(l.Prefix, l.DUID) {
@@ -79,7 +83,7 @@ func (t *Table) findReply(l *Lease) *Reply {
 	if !r.isFor(l) || r.isBefore(l.written.transaction) {
 		return nil
 	}
-	if r.Session == 0 && !l.InSession && sameLevels(r.Levels, l.Levels) { // the reply adds nothing
+	if r.Session == 0 && !l.InSession && sameLevels(r.Levels, l.Levels) { // the reply has no information that the lease does not have
 		return nil
 	}
 	return r
@@ -87,13 +91,14 @@ func (t *Table) findReply(l *Lease) *Reply {
 
 func (r *Reply) isFor(l *Lease) bool { return r != nil && bytes.Equal(r.DUID, l.DUID) }
 
-// isReassigned reports whether the server has given the prefix of l to another client since, and the cluster has not said so yet.
+// isReassigned reports whether a reply shows that the DHCP server has given the prefix of l to another client, after the last transaction of l. The
+// cluster has not reported that new lease yet.
 func (t *Table) isReassigned(l *Lease) bool {
 	r := t.parked[l.Prefix]
 	return r != nil && !r.isFor(l) && r.At.Sub(l.transactionTime) > ageRounding
 }
 
-// park keeps a reply for the next lease of its prefix, unless a later reply is kept already. r may be nil.
+// park keeps the reply r until the next lease of the prefix p is reported. It does nothing if r is nil, or if a later reply is already kept.
 func (t *Table) park(p netip.Prefix, r *Reply) {
 	if later := t.parked[p]; r != nil && (later == nil || later.At.Before(r.At)) {
 		t.parked[p] = r
@@ -104,7 +109,8 @@ func (r *Reply) isBefore(transaction time.Time) bool {
 	return transaction.Sub(r.At) > ageRounding+time.Second
 }
 
-// ownLevels returns the newest relay data of a lease, from the level of this router's relay inward.
+// ownLevels returns the relay levels of a lease, from the level of this router's relay towards the client. If the lease has a Reply, the levels come from
+// that reply, because they are newer.
 func (t *Table) ownLevels(l *Lease) []Level {
 	if l.Reply != nil {
 		return l.Reply.Levels
@@ -112,9 +118,9 @@ func (t *Table) ownLevels(l *Lease) []Level {
 	return l.Levels[t.ownLevel(l.Levels):]
 }
 
-// RestoreReplies restores the replies of the state file. Call it after Update and SetRoutes, and before Restore. A route to a session may be newer
-// than the file. The kernel removes such a route when the session ends. So a route that still exists was proven for the present session, and counts
-// as a reply.
+// RestoreReplies restores the DHCP server's replies from the leases of the state file. Call it after Update and SetRoutes, and before Restore. It also
+// creates a reply for each lease whose kernel route leads to a session, because that route may be newer than the file. The kernel removes such a route
+// when the session ends. So a route that still exists was proven for the current session, and is as good a proof as a reply.
 func (t *Table) RestoreReplies(saved []*Lease) {
 	for _, l := range saved {
 		if i := t.ports[t.installed[l.Prefix].Index]; !l.Ended && i != nil && i.isCustomerSession() && len(t.ownLevels(l)) > 0 {

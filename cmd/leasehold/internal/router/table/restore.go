@@ -16,7 +16,7 @@ func (t *Table) Restore(saved []*Lease, now time.Time) {
 	t.started = now
 	for _, l := range saved {
 		if l.Ended {
-			if l.Reply == nil { // otherwise the note only carries a reply
+			if l.Reply == nil { // an entry with a Reply records no end: State uses it only to save that reply
 				t.ended[l.Prefix] = l
 			}
 			continue
@@ -58,7 +58,8 @@ func (t *Table) Restore(saved []*Lease, now time.Time) {
 	}
 }
 
-// savedTransaction returns the last transaction of a lease of the state file. It is zero if the servers have moved the lease's end.
+// savedTransaction computes the time of the last transaction for a lease from the state file. It returns the zero time for an overdue lease, because the
+// servers have extended the end from which the time is computed.
 func (l *Lease) savedTransaction() time.Time {
 	if l.Overdue {
 		return time.Time{}

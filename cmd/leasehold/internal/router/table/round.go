@@ -26,7 +26,7 @@ func (t *Table) BeginRound() []netip.Prefix {
 	return t.Links()
 }
 
-// Links returns the links like BeginRound, without beginning a round.
+// Links returns the links to query, each with the link-address for its query. Unlike BeginRound, it does not begin a round.
 func (t *Table) Links() (out []netip.Prefix) {
 	for p, l := range t.links {
 		out = append(out, netip.PrefixFrom(l.address, p.Bits()))

@@ -7,9 +7,10 @@ import (
 
 // Route is a route of the kernel. The zero Route is none.
 type Route struct {
-	Prefix  netip.Prefix
-	Via     netip.Addr // the next hop, without a zone; the destination itself in a host route without a gateway; zero in an unreachable route
-	Index   int        // of the interface; 0 in an unreachable route
+	Prefix netip.Prefix
+	// Via is the next hop, without a zone. In a host route without a gateway, Via is the destination itself. In an unreachable route, Via is zero.
+	Via     netip.Addr
+	Index   int // of the interface; 0 in an unreachable route
 	Metric  uint32
 	Altered bool // another program has given it further next hops, an expiry or the like
 }

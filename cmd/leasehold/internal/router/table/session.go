@@ -2,30 +2,32 @@ package table
 
 import "time"
 
-// Whoever is at the other end of a session gets its packets, and the next customer may have the same interface name and link-local address. So a
-// session gets a prefix only with one of three proofs. The session has the subscriber's address, or the server's reply went to the session, or the
-// server wrote the relay data during the session. A transaction during the session is no proof, because Kea keeps the former relay data at a
-// Request.
+// This file decides which session, such as a PPP interface, gets the route of a prefix. Packets on a session go to whichever customer is at the other end,
+// and the next customer may have the same interface name and link-local address. So a session gets a route only with one of three proofs: (1) the session
+// has the subscriber's own address, (2) the DHCP server's reply went to the session, or (3) the server wrote the lease's relay data during the session. A
+// transaction during the session is not a proof, because Kea keeps the former relay data when it handles a Request.
 
 const (
 	// ageRounding is how far off the time of a transaction may be, because the DHCP server and the answer count whole seconds.
 	ageRounding = 2 * time.Second
-	// kernelRounding is how far off Interface.PeerSince may be.
+	// kernelRounding is the largest possible error of the time Interface.PeerSince.
 	kernelRounding = 30 * time.Millisecond
 )
 
-// writing is what the table knows of the time at which the server wrote a lease's relay data. It is zero for a lease of the state file.
+// writing holds what the table knows about when the DHCP server wrote a lease's relay data. It is zero for a lease that was restored from the state file.
 type writing struct {
-	after       time.Time // at this time the servers had other relay data, or no lease; zero if the link's first answer had this relay data
-	transaction time.Time // of the first report with this relay data
-	seen        time.Time // when that report came
+	// after is a time at which the leasequery servers still had other relay data, or no lease. It is zero if the first answer for the link already had
+	// this relay data.
+	after       time.Time
+	transaction time.Time // the time of the last transaction, according to the first report that had this relay data
+	seen        time.Time // when that first report arrived
 }
 
-// findSession returns the session that has the subscriber's address of a lease. Otherwise it returns the session to which the lease's reply went, or
-// nil.
+// findSession returns the session of a lease's client, or nil. It first looks for the session that has the subscriber's address, which is the link-address
+// in the relay data. If there is none, it returns the session to which the DHCP server's reply for the lease went.
 func (t *Table) findSession(l *Lease, levels []Level) (found *port) {
-	// After a line has dropped, the former session has the address too, for a while. An address on more than two sessions does not belong to one
-	// subscriber.
+	// Two sessions may have a subscriber's address: after a line has dropped, the former session keeps the address for a while. So take the newer session.
+	// An address that is on more than two sessions does not belong to one subscriber.
 	if t.config.SubscriberAddresses && len(levels) == 1 && len(t.own[levels[0].Link]) <= 2 {
 		for index := range t.own[levels[0].Link] {
 			if i := t.ports[index]; i.isCustomerSession() && (found == nil || i.PeerSince.After(found.PeerSince)) {
@@ -41,7 +43,7 @@ func (t *Table) findSession(l *Lease, levels []Level) (found *port) {
 	return found
 }
 
-// isProven reports whether the relay data of a lease surely means this session, and not an earlier session with the same relay data.
+// isProven reports whether the relay data of a lease certainly refers to the given session, and not to an earlier session with the same relay data.
 func (t *Table) isProven(l *Lease, levels []Level, session *port) bool {
 	if len(levels) == 0 {
 		return false
@@ -50,19 +52,25 @@ func (t *Table) isProven(l *Lease, levels []Level, session *port) bool {
 	switch w := l.written; {
 	case !hasAddress && levels[0].Link.IsGlobalUnicast():
 		return false
-	case hasAddress && t.config.SubscriberAddresses, t.installed[l.Prefix].Index == session.Index: // a route ends with its session
+	// An installed route is also a proof, because the kernel removes a route when its session ends.
+	case hasAddress && t.config.SubscriberAddresses, t.installed[l.Prefix].Index == session.Index:
 		return true
 	case !session.wasUpAt(w.transaction.Add(ageRounding)), !session.wasUpAt(w.seen):
 		return false
-	case t.sessionEnds[session.key()].After(w.after): // the servers report only the last of several transactions
+	// An earlier session with the same name and peer has ended after w.after, so the relay data may be from that session. The transaction time cannot rule
+	// this out, because the servers report only the last of several transactions.
+	case t.sessionEnds[session.key()].After(w.after):
 		return false
-	case w.after.IsZero(): // a new session's link is queried at once, but its first lease may come even sooner
+	// The first answer for the link already had this relay data. This is normal for a new session: its link is queried at once, but its lease may be
+	// granted even sooner. Accept the lease if the answer came right after the session began, and no other interface has the same peer.
+	case w.after.IsZero():
 		return w.seen.Sub(session.PeerSince) < ageRounding && len(t.byPeer[session.Peers[0]]) == 1
 	}
 	return true
 }
 
-// noteWriting sets l.written for a report that has come at the time now. same is true if old is the stored lease of the same client.
+// noteWriting sets l.written for the lease l, which was reported at the time now. The parameter old is the stored lease of the prefix. The parameter same
+// is true if old and l have the same client.
 func (t *Table) noteWriting(l, old *Lease, same bool, now time.Time) {
 	if same && sameLevels(l.Levels, old.Levels) {
 		l.written = old.written
@@ -73,11 +81,14 @@ func (t *Table) noteWriting(l, old *Lease, same bool, now time.Time) {
 		l.written.after = link.answeredAt
 	}
 	if same && !l.written.after.IsZero() {
-		l.written.after = old.transactionTime // unlike the time of the last answer, this is right even if the agent was behind
+		// Prefer the time of the previous transaction to the time of the last answer. The transaction time is correct even if the agent reported the
+		// change late.
+		l.written.after = old.transactionTime
 	}
 }
 
-// noteSession is called when a port has come, changed or gone. old and p may be nil.
+// noteSession records when a session has ended, and which addresses sessions have. It is called when a port is added, changed or removed. The parameters
+// old and p are the port before and after the change, and each may be nil.
 func (t *Table) noteSession(old, p *port) {
 	if old != nil && old.isCustomerSession() && (p == nil || !p.wasUpAt(old.PeerSince) || p.key() != old.key()) {
 		t.sessionEnds[old.key()] = t.now()
@@ -95,7 +106,7 @@ func (p *port) wasUpAt(at time.Time) bool {
 	return p.isCustomerSession() && p.PeerSince.Sub(at) <= kernelRounding
 }
 
-// key returns what relay data says of a session.
+// key returns the interface name and the peer address of a session. Relay data cannot distinguish two sessions that have the same key.
 func (p *port) key() string { return p.Name + " " + p.Peers[0].String() }
 
 // findOldestUnrouted returns the oldest session to which no route leads, or nil.
@@ -108,9 +119,11 @@ func (t *Table) findOldestUnrouted() (oldest *port) {
 	return oldest
 }
 
-// mayHaveAskedIn reports whether the last transaction of a lease may have come through the session. Only findings use the result.
+// mayHaveAskedIn reports whether the last transaction of a lease may have come through the session. The result is used only for findings, never for
+// routes.
 func (t *Table) mayHaveAskedIn(l *Lease, session *port) bool {
-	isOurs := t.sessionAddresses[t.ownLevels(l)[0].Link] // another router may serve the same link
+	// Check that a session of this router has had the link-address, because another router may serve the same link.
+	isOurs := t.sessionAddresses[t.ownLevels(l)[0].Link]
 	isExplained := l.Reply != nil && !l.Reply.isBefore(l.transactionTime)
 	return (isOurs || l.Missed) && !isExplained && session != nil && session.wasUpAt(l.transactionTime.Add(ageRounding))
 }

@@ -90,7 +90,7 @@ func TestAReassignedPrefixStaysWithoutItsFormerRoute(t *testing.T) {
 	ports, later := []Interface{iface(1, "cust1", "2001:db8:1::1/64")}, epoch().Add(48*time.Hour)
 	r := newRig(t, Config{Grace: 100 * time.Hour}, ports)
 	r.apply("2001:db8:1::/64", client("a", p1, 3600, "2001:db8:1::1 fe80::a"))
-	r.leases[netip.MustParsePrefix(p1)].Overdue = true // the state file then lacks the time of its transaction
+	r.leases[netip.MustParsePrefix(p1)].Overdue = true // the time of the last transaction cannot be restored for an overdue lease
 	r.reply("b", p1, 1, 99, epoch().Add(time.Minute), "2001:db8:1::1 fe80::b")
 	r.Expire(later, netip.MustParsePrefix("2001:db8:1::/64"))
 	r = r.restart(ports, nil, later)
@@ -100,7 +100,8 @@ func TestAReassignedPrefixStaysWithoutItsFormerRoute(t *testing.T) {
 }
 
 func TestARedialBeforeTheStartIsAWarning(t *testing.T) {
-	for started, want := range map[time.Duration]Cause{time.Minute: NoProof, -time.Minute: SessionOver} { // the second is another router's customer
+	// If the service started before the transaction and saw no reply, the client must be another router's customer. The cause is then SessionOver.
+	for started, want := range map[time.Duration]Cause{time.Minute: NoProof, -time.Minute: SessionOver} {
 		r := newRig(t, Config{}, []Interface{session(1, "ppp1", "fe80::c", epoch().Add(-time.Hour))})
 		r.Restore(nil, epoch().Add(started))
 		r.apply("2001:db8:1::/64", client("a", p1, 3600, "2001:db8:1::99 fe80::a"))

@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// pppWorld is a PPP router with four customers, and their leases at Kea.
+// pppWorld models a PPP router with four customers, and their leases at a Kea server.
 type pppWorld struct {
 	rig
 	*rand.Rand
@@ -22,10 +22,10 @@ type pppWorld struct {
 	customers [4]dialer
 	kernel    map[netip.Prefix]Route
 	file      []byte
-	running   bool // the service
+	running   bool // whether the service `leasehold routes` is running
 	story     []string
 
-	reads, keepsUnits bool // the service reads replies; an interface is kept for the next customer
+	reads, keepsUnits bool // reads: the service sees the DHCP server's replies; keepsUnits: a PPP interface is reused for the next customer
 	address           func(customer, unit int) string
 }
 
@@ -33,7 +33,7 @@ type dialer struct {
 	session   Interface // zero while it is away
 	relayData string    // of its first Request, or of its last Renew
 	asked     time.Time
-	isDue     bool // the running service has seen a reply in this session
+	isDue     bool // the running service has seen a reply in this session, so it must install the route once it has the lease
 }
 
 func prefixOf(n int) netip.Prefix {
@@ -131,7 +131,7 @@ func (w *pppWorld) ask(n int, renews bool) {
 	}
 }
 
-// answer is a round.
+// answer plays one round of queries, in which each link is answered with the leases of all customers.
 func (w *pppWorld) answer() {
 	for _, link := range w.BeginRound() {
 		for n, c := range w.customers {
@@ -168,7 +168,7 @@ func (w *pppWorld) start() {
 	w.Restore(saved, w.clock)
 }
 
-// install changes the kernel's routes, and judges them.
+// install applies the planned changes to the modelled kernel. It fails the test if a route leads to the wrong session, or if a required route is missing.
 func (w *pppWorld) install() {
 	if !w.running {
 		return

@@ -11,7 +11,7 @@ import (
 
 // Config is what the operator says about the router.
 type Config struct {
-	Interfaces  []string          // patterns for Matches: the interfaces that customers may be behind
+	Interfaces  []string          // name patterns (see Matches) for the interfaces that customers may be behind
 	Further     []FurtherLink     // links behind further relays
 	Upstream    int               // how many relays there may be between this router and the DHCP server
 	IDsAreNames bool              // the relay's Interface-Id is the interface's name
@@ -59,19 +59,20 @@ type Lease struct {
 	InSession bool `json:"in_session,omitempty"`
 	// NeedsAddress is true if only the link-address in the relay data tells the client's interface from others on its link.
 	NeedsAddress bool `json:"needs_address,omitempty"`
-	// NeedsID is true if several interfaces have had the link-address in the relay data at once.
+	// NeedsID is true if the link-address in the relay data has been on several interfaces at the same time.
 	NeedsID bool `json:"needs_id,omitempty"`
 
-	// Reply overrules Levels. It is nil if this router has seen no reply that says more.
+	// Reply is the DHCP server's last reply for this lease. If it is set, its levels are used instead of Levels. It is nil if this router has seen no
+	// reply, or if the reply adds no information.
 	Reply *Reply `json:"reply,omitempty"`
-	// Missed is true if the last transaction came while this router read no replies.
+	// Missed is true if the last transaction happened before this service began to read the DHCP server's replies.
 	Missed bool `json:"missed,omitempty"`
 
 	// Ended marks a note that the prefix had no lease on this router at the time Until. Older releases take it for a lease that has run out.
 	Ended bool `json:"ended,omitempty"`
 
 	transactionTime time.Time // the last transaction by this router's clock
-	written         writing   // when the server wrote Levels
+	written         writing   // what is known about when the DHCP server wrote the relay data in Levels
 	round           uint32    // the round in which the lease was last reported
 	adopted         *Route    // the route that the kernel had at the start; set only until a server reports the lease
 	unchecked       *Route    // the same, for a lease of the state file whose interface was not found at the start
@@ -112,20 +113,20 @@ type Table struct {
 	byAddress sets[netip.Addr, int]   // the customer interfaces, by address
 	onLink    sets[netip.Prefix, int] // the customer interfaces, by link
 	onLengths []int                   // the prefix lengths in onLink, the longest first
-	lostOn    sets[netip.Prefix, int] // the interfaces with an address in port.lost, by link
+	lostOn    sets[netip.Prefix, int] // the interfaces that have lost an address which the table still assigns to them (port.lost), by link
 	byPeer    sets[netip.Addr, int]
 	own       sets[netip.Addr, int]   // all interfaces, by address
 	ownLinks  sets[netip.Prefix, int] // all interfaces, by link
 	linkTree  bart.Lite               // the keys of ownLinks
 
 	// The code for these fields is in session.go.
-	sessionAddresses map[netip.Addr]bool // the global addresses that sessions have had
+	sessionAddresses map[netip.Addr]bool // the global addresses of all current and former customer sessions
 	sessionEnds      map[string]time.Time
 	now              func() time.Time
 
-	// The code for this field is in reply.go.
-	parked  map[netip.Prefix]*Reply // the replies whose leases the table lacks
-	started time.Time               // no reply was read before this time
+	// The code for the field parked is in reply.go.
+	parked  map[netip.Prefix]*Reply // the DHCP server's replies for which the table has no matching lease yet
+	started time.Time               // when Restore was called; this process has read no reply before that time
 
 	// The code for these fields is in links.go.
 	links     map[netip.Prefix]*link
@@ -134,7 +135,7 @@ type Table struct {
 	hostLinks map[netip.Prefix]int // how many of sessionAddresses each /64 has
 	joined    map[netip.Addr]bool  // those beyond mostHostLinks
 
-	sharedAddresses map[netip.Addr]bool           // the addresses that several customer interfaces have had at once
+	sharedAddresses map[netip.Addr]bool           // the addresses that have been on several customer interfaces at the same time
 	idsAt           map[netip.Addr]map[string]int // the number of leases, by link-address and Interface-Id
 
 	// The code for these fields is in leases.go.

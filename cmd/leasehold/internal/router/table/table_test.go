@@ -82,13 +82,14 @@ func (r rig) apply(asked string, clients ...*requestor.Client) {
 	}
 }
 
-// reply tells of a reply that came in on the interface with the index server, for a message that came in on that with the index from.
+// reply passes a DHCP exchange to the table, and returns the result of NoteExchange. The parameters from and server are interface indexes: the client's
+// message arrived on the first, and the server's reply on the second.
 func (r rig) reply(duid, prefix string, from, server int, at time.Time, via ...string) bool {
 	return r.NoteExchange(&Exchange{DUID: []byte(duid), Prefixes: []netip.Prefix{netip.MustParsePrefix(prefix)},
 		Levels: levelsOf(client(duid, "", 0, via...)), Client: from, Server: server, Asked: at, Answered: at})
 }
 
-// restart returns the table of the next run, with what a state file keeps.
+// restart simulates a restart of the service. It returns a new table, restored from the data that a state file would keep.
 func (r rig) restart(interfaces []Interface, kernel []Route, now time.Time) rig {
 	var saved []*Lease
 	file, err := json.Marshal(r.State())
