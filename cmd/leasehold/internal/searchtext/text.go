@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	MaxText       = 1024 // octets: the longest DUID with colons has 389
-	MinPartOctets = 3    // fewer octets match only a whole identifier: as a part they would match by chance
+	MaxText       = 1024 // the maximum length of a search text in octets; the longest DUID, written with colons, has 389
+	MinPartOctets = 3    // the fewest octets that may match part of an identifier; fewer would match by chance, so they must match a whole identifier
 	hexMark       = "0x"
 	macOctets     = typed.MACOctets
 )
@@ -60,7 +60,7 @@ func Read(text string) (t Text, err error) {
 		t.Prefix = p
 	}
 	octets := typed.MaybeHex(text)
-	if len(octets) >= MinPartOctets && !t.Address.Is4() { // 10.10.10.10 is no hex
+	if len(octets) >= MinPartOctets && !t.Address.Is4() { // do not read an IPv4 address such as 10.10.10.10 as hex octets
 		t.Octets = octets
 	}
 	if len(t.Octets) == macOctets {
@@ -68,14 +68,16 @@ func Read(text string) (t Text, err error) {
 	} else if id, err := typed.RemoteID(text); err == nil && !t.Address.IsValid() && strings.Count(text, ":") != len(t.Octets)-1 {
 		t.RemoteID = id
 	}
-	surelyHex := strings.HasPrefix(strings.ToLower(text), hexMark) || strings.Contains(text, ":") // 4711 is more likely a number
+	// Read a short text as hex only if it begins with "0x" or has a colon. A text such as 4711 is more likely a decimal number.
+	surelyHex := strings.HasPrefix(strings.ToLower(text), hexMark) || strings.Contains(text, ":")
 	if len(octets) < MinPartOctets && surelyHex {
 		t.Octets = octets
 	}
 	return t, nil
 }
 
-// Quote returns the search text that finds the identifier id of a line. id is in the form of clientinfo.Printable.
+// Quote returns a search text that finds the identifier id of an access line, such as a port or a remote-id. If needed, it marks or encodes id, so that
+// Read does not take id for an address or for hex octets. id must be a result of clientinfo.Printable.
 func Quote(id string) string {
 	t, err := Read(id)
 	switch {
