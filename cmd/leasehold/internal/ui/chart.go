@@ -156,7 +156,8 @@ func overviewCharts(o *adminv1.Overview) []chart {
 			rate = fmt.Sprintf("%.1f", perSecond)
 		}
 	}
-	outcome := dim("whole") // not "none refused": addresses outside the policy are not counted
+	// Do not say "none refused" here, because queries from addresses outside the policy are not counted, and may have been refused.
+	outcome := dim("whole")
 	if len(points[2]) == 0 {
 		outcome = dim("not counted yet")
 	} else if failed > 0 {

@@ -49,7 +49,8 @@ func familyName(c clientinfo.Client) string {
 	return "IPv6"
 }
 
-// describeLeaseCount says how many leases a customer has. If it has clients of both families, it counts each family.
+// describeLeaseCount returns a text that says how many leases a customer has. If the customer has both IPv4 and IPv6 clients, the text has a count for
+// each family.
 func describeLeaseCount(c clientinfo.Customer) string {
 	leases := map[string]int{}
 	for _, client := range c {
@@ -120,7 +121,7 @@ func formatLifetime(d time.Duration) string {
 	return fmt.Sprintf("%d h %d min", d/time.Hour, d%time.Hour/time.Minute)
 }
 
-// endsOf returns the ended leases of a customer, the newest first. Each has its path.
+// endsOf returns the ended leases of a customer, the newest first. An ended lease without its own relay path gets the path of its client.
 func endsOf(c clientinfo.Customer) (ends []clientinfo.End) {
 	for _, client := range c {
 		for _, e := range client.Ended {
@@ -146,7 +147,9 @@ func conflictsTable(c clientinfo.Customer) *table {
 	t := &table{Title: "Conflicts", Head: []string{"Address or prefix", "Kind", "Source that won", "Its client", "Source that lost", "The other client"}}
 	for _, client := range c {
 		claimant := func(id string) cell {
-			if id == client.ID() || id == clientinfo.ClaimantOf(nil) { // a search would lead back here, or to nothing
+			// Make no search link for this client itself, or for the placeholder of a client without an id. The search would lead back to this page, or
+			// find nothing.
+			if id == client.ID() || id == clientinfo.ClaimantOf(nil) {
 				return ident(id)
 			}
 			return searchLink(id)
@@ -158,7 +161,7 @@ func conflictsTable(c clientinfo.Customer) *table {
 	return t
 }
 
-// relatedTable says why the other clients belong to the one that was found.
+// relatedTable returns a table of the customer's clients except the first. Each row says why the client belongs to the same customer.
 func relatedTable(c clientinfo.Customer) *table {
 	t := &table{Title: "The same customer", Head: []string{"Client", "Leases", "Why they belong together"}}
 	for _, client := range c[1:] {

@@ -13,7 +13,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// rowLeases is how many leases the row of a customer names.
+// rowLeases is the maximum number of leases that are listed in a customer's row.
 const rowLeases = 6
 
 // customersTable has one row for each customer, in the order of the node's answer.
@@ -48,7 +48,7 @@ func isMatchedByLink(x *adminv1.Relay) bool {
 
 func relayLeasesHref(name string) string { return "leases?relay=" + url.QueryEscape(name) }
 
-// relayLeasesPage lists the customers behind a relay, with the leases that the relay's page counts.
+// relayLeasesPage lists the customers behind a relay. It shows the same leases that are counted on the relay's own page.
 func (s *Server) relayLeasesPage(r *request) (p *page) {
 	defer func() { p.Still = true }()
 	name, export := r.query.Get("relay"), r.format() == "csv"
@@ -58,7 +58,8 @@ func (s *Server) relayLeasesPage(r *request) (p *page) {
 	} else if len(found) == 0 {
 		return noSuchRelayPage(name)
 	}
-	// An older node ignores Relay. But it needs a valid text, or it gives no answer from which we can see that it is too old.
+	// Send a search text too, for nodes of an older version. Such a node ignores the field Relay, and refuses a request without a valid text. Its answer
+	// is needed to detect that the node is too old.
 	forOldNode, _, _ := strings.Cut(cmp.Or(binding.FormatDUID(found[0].GetRelayId()), strings.Join(found[0].GetAddresses(), "/"), name), "/")
 	question := &adminv1.FindRequest{Relay: name, Text: forOldNode, Customers: !export, Export: export}
 	answer, failed := s.find(r, question)

@@ -8,7 +8,8 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// exportPage returns a page for a CSV export, with one row for each lease in force of the clients. It refuses an export that may lack leases.
+// exportPage returns a page for a CSV export, with one row for each active lease of the clients. If the answer may be missing leases, it returns an error
+// page instead.
 func exportPage(clients []clientinfo.Client, answer *adminv1.FindResponse) *page {
 	const anyNumber = " To export any number of leases, use leasehold bindings --csv, with --link or --relay."
 	refuse := func(why string) *page {
@@ -32,5 +33,6 @@ func exportPage(clients []clientinfo.Client, answer *adminv1.FindResponse) *page
 	return &page{Verdict: newVerdict(note, formatCount(len(t.Rows), "lease", "leases"), ""), export: t}
 }
 
-// lacksLeases reports whether an answer may lack leases in force of a client. A search leaves out ended leases first.
+// lacksLeases reports whether the search may have left out active leases of a client. A search leaves out ended leases first, so no active lease is
+// missing while the client still has an ended lease.
 func lacksLeases(c clientinfo.Client) bool { return c.LeftOut > 0 && len(c.Ended) == 0 }

@@ -61,7 +61,8 @@ func (s *Server) searchAt(r *request, words string) *page {
 	return p
 }
 
-// addHistory adds a table with the archive's leases for each question. It skips a client if an earlier table already shows its leases.
+// addHistory searches the archive for each text in questions, and adds a table with the result to the page. If a text identifies a client, and earlier
+// tables already show all leases of that client, no table is added.
 func (s *Server) addHistory(r *request, p *page, questions []string) {
 	if s.cfg.History == "" {
 		return
@@ -91,7 +92,8 @@ func (s *Server) addHistory(r *request, p *page, questions []string) {
 	}
 }
 
-// historyNotes returns the remarks below a history. If a source has no lease in the history, its gaps are only counted, and not listed.
+// historyNotes returns the remarks to show below a table of archived leases. They list the gaps in the archive. For sources that have no lease in the
+// table, they give only the number of gaps.
 func historyNotes(a archive.Answer) []string {
 	ofOther := func(g archive.Gap) bool {
 		return g.Source != "" && !slices.ContainsFunc(a.Holders, func(h archive.Holder) bool { return h.Source == g.Source })
@@ -105,22 +107,24 @@ func historyNotes(a archive.Answer) []string {
 	return notes
 }
 
-// relayNamer returns a function that names the relay of an archived lease. The function uses the list of relays, and the present leases of the
-// clients.
+// relayNamer returns a function that gives the name of an archived lease's relay. The function looks for the name in the list of relays, and in the
+// current leases of the given clients.
 func relayNamer(r *request, clients []clientinfo.Client) func(archive.Holder) string {
 	names := &clientinfo.RelayNames{}
 	for _, x := range r.view.relays.relays {
-		if x.GetStranger() { // a stranger may have asked by another relay's relay-id
+		if x.GetStranger() { // skip a device that is not in the policy: it may have used another relay's relay-id in a query
 			continue
 		}
 		var prefixes []netip.Prefix
 		for _, address := range x.GetAddresses() {
-			p, _ := typed.AddressOrPrefix(address) // a node wrote it
+			p, _ := typed.AddressOrPrefix(address) // a node has formatted this address, so parsing cannot fail
 			prefixes = append(prefixes, p)
 		}
 		names.Add(x.GetName(), x.GetRelayId(), prefixes...)
 	}
-	current := map[string]string{} // by address or prefix. The policy may know a relay only by its own address, which the archive lacks
+	// current has the relay's name for each active lease, by address or prefix. It is needed because the policy may identify a relay only by the relay's
+	// own address, and the archive does not store that address.
+	current := map[string]string{}
 	for _, c := range clients {
 		for _, l := range c.InForce() {
 			current[l.Address+l.Prefix], _ = l.Through.Relay()

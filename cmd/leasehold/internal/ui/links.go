@@ -110,7 +110,7 @@ func (s *Server) linkPage(r *request) *page {
 	if is == good && (links[0].GetRenewals().GetWatched() == 0 || slices.ContainsFunc(stalls, listsOnlySome)) {
 		is = unknown
 	}
-	names := slices.Compact([]string{links[0].GetName(), prefix}) // a source may name a link by its prefix
+	names := slices.Compact([]string{links[0].GetName(), prefix}) // a link's name may equal its prefix; then show it only once
 	p.Verdict = newVerdict(is, strings.TrimSpace(strings.Join(names, " ")), lead)
 	p.doubtWithoutLeader(r)
 	return p

@@ -48,7 +48,7 @@ func (s *Server) sourcesPage(r *request) *page {
 			case a.GetPairState() != "":
 				name += " (" + a.GetPairState() + ")"
 			}
-			if a.GetConnected() { // nobody measures the lag of an agent that is gone
+			if a.GetConnected() { // the lag of a disconnected agent is not measured
 				lags = append(lags, a.GetLagMs())
 			}
 			agents, versions = append(agents, name), append(versions, cmp.Or(a.GetVersion(), "-"))
@@ -69,7 +69,7 @@ func (s *Server) sourcesPage(r *request) *page {
 	return p
 }
 
-// perAgent returns a cell with one line for each agent. JSON and CSV have commas between them.
+// perAgent returns a cell with one line for each agent. In JSON and CSV, the lines are joined with commas.
 func perAgent(lines []string) cell {
 	c := stacked(lines...)
 	c.value = text(strings.Join(lines, ", ")).Text

@@ -66,7 +66,8 @@ func verdictOf(o *adminv1.Overview, t relayCounts) verdict {
 	return newVerdict(good, "All is well", t.servedSentence()+" Checked: the nodes, the agents, "+checked+" whether routers deliver packets.")
 }
 
-// unknownSourcesSentence names the first source that is not known to be well, and counts the others. It returns "" if there is none.
+// unknownSourcesSentence returns a text that names the first source whose state is unknown, and says how many more such sources there are. It returns ""
+// if there is no such source.
 func unknownSourcesSentence(o *adminv1.Overview) string {
 	var all []string
 	for _, s := range o.GetSources().GetSources() {
@@ -83,8 +84,8 @@ func unknownSourcesSentence(o *adminv1.Overview) string {
 // cardRows is how many rows a card of the overview has at most.
 const cardRows = 5
 
-// newCard returns a card with at most cardRows rows, the worst first. The card shows no count of the other rows, because one row may summarize many
-// relays.
+// newCard returns a card with at most cardRows rows, the worst first. If rows are left out, the last row is a link to the full list. That link does not
+// say how many rows are left out, because one row may summarize many relays.
 func newCard(title, href, remark string, rows [][]cell) card {
 	if sortWorstFirst(rows); len(rows) > cardRows {
 		rows = append(rows[:cardRows-1], []cell{link("Show all", href), {}, {}})

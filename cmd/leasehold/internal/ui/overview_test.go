@@ -22,7 +22,7 @@ func TestAllIsWellOnlyIfEveryRelayIsServed(t *testing.T) {
 	}
 }
 
-// servedRequest is a request to a cluster with one source, whose only relay is served.
+// servedRequest returns a page request for a cluster that has the given source and findings, and one relay in the state "served".
 func servedRequest(source *adminv1.Source, findings ...*diagnose.Finding) *request {
 	source.Name, source.LastBatchMs = "kea", 1
 	return &request{query: url.Values{}, view: &view{counts: relayCounts{known: 1, served: 1}, overview: &adminv1.Overview{

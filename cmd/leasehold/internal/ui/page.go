@@ -44,9 +44,9 @@ type page struct {
 	Cards     []card       `json:"cards,omitempty"`
 	Charts    []chart      `json:"charts,omitempty"`
 	Tables    []*table     `json:"tables,omitempty"`
-	Paths     []clientPath `json:"paths,omitempty"`       // of each client of a customer
-	Path      []card       `json:"path,omitempty"`        // the hops of the first client
-	Split     []*table     `json:"more_tables,omitempty"` // a wide one and a narrow one, side by side
+	Paths     []clientPath `json:"paths,omitempty"`       // for each client of a customer, the path through its relays to its DHCP server
+	Path      []card       `json:"path,omitempty"`        // the cards of Paths[0]; used only in JSON
+	Split     []*table     `json:"more_tables,omitempty"` // a wide table and a narrow table, shown side by side
 
 	Clients []clientinfo.Client   `json:"clients,omitempty"` // as `leasehold find --json` prints them
 	History *archive.AnswerObject `json:"history,omitempty"` // as `leasehold history --at TIME --json` prints it
@@ -56,7 +56,7 @@ type page struct {
 	Frame   frame  `json:"-"`
 	Still   bool   `json:"-"` // the browser does not reload the page, because each search is written to the audit log
 	status  int    // the HTTP status; 0 means 200
-	export  *table // what format=csv gives; nil: nothing
+	export  *table // the table that format=csv returns; nil if the page has no CSV export
 }
 
 // verdict is the summary at the top of a page.
@@ -173,7 +173,7 @@ func subjectCell(about, name string) cell {
 	return text(name)
 }
 
-// refusesPage reports whether a call has failed because of the page's own certificate.
+// refusesPage reports whether a call has failed because the certificate of `leasehold ui` was refused or has expired.
 func refusesPage(err error) bool { return cli.RefusesCertificate(err) || cli.CertificateHasEnded(err) }
 
 // noAnswerPage returns the page that is shown if no node has answered.
@@ -187,7 +187,8 @@ func noAnswerPage(err error) *page {
 	return &page{Verdict: newVerdict(unknown, "The cluster does not answer", "Nothing is known about it now."), Findings: []finding{f}, status: http.StatusServiceUnavailable}
 }
 
-// failedPage returns the page for a call that has failed after a node has sent the overview. The overview's findings give the reason.
+// failedPage returns the error page for a call to the cluster that has failed, although a node has sent the overview. The page shows those findings of the
+// overview that may explain the failure.
 func failedPage(r *request, err error) *page {
 	if refusesPage(err) {
 		return noAnswerPage(err)
@@ -202,7 +203,7 @@ func hindersNodes(f *diagnose.Finding) bool {
 	return f.GetSeverity() == critical && (f.GetAbout() == diagnose.Cluster || f.GetAbout() == diagnose.Node)
 }
 
-// leaderlessSentence returns "" if the nodes have a leader.
+// leaderlessSentence returns a warning that the page is not up to date because the nodes have no leader. It returns "" if they have a leader.
 func leaderlessSentence(o *adminv1.Overview) string {
 	if o.GetStatus().GetLeader() != "" {
 		return ""
@@ -210,7 +211,8 @@ func leaderlessSentence(o *adminv1.Overview) string {
 	return "The nodes that answer have no leader, so nothing here is up to date."
 }
 
-// doubtWithoutLeader marks a page whose counts come from one node's copy. If the nodes have no leader, the page is not green, and says why.
+// doubtWithoutLeader adds a warning to the page if the nodes have no leader, and then changes the state good to unknown. Call it for a page whose counts
+// come from one node's copy of the leases, because that copy may be outdated.
 func (p *page) doubtWithoutLeader(r *request) {
 	if why := leaderlessSentence(r.view.overview); why != "" {
 		if p.Verdict.Lead = why; p.Verdict.State == good {
@@ -220,7 +222,8 @@ func (p *page) doubtWithoutLeader(r *request) {
 	}
 }
 
-// dropLinksTo removes the links that lead to the page itself. Tables and findings are built for any page, and do not know on which page they are.
+// dropLinksTo removes the links that lead to the page itself. The code that builds tables and findings cannot omit these links, because it does not know
+// on which page they will appear.
 func (p *page) dropLinksTo(r *request) {
 	own := strings.TrimSuffix(r.path+"?"+r.subject().Encode(), "?")
 	drop := func(c *cell) {

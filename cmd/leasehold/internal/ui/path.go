@@ -36,7 +36,7 @@ func pathCards(c clientinfo.Client) []card {
 	client := card{Title: text(clientinfo.Customer{c}.Name()), Remark: "client"}
 	for _, m := range c.MACs {
 		add(&client, "MAC", ident(m.Address))
-		if c.IPv4 == nil { // DHCPv6 has no field for it
+		if c.IPv4 == nil { // DHCPv6 has no fixed field for the MAC address, so show where the address was found
 			add(&client, "Seen in", text(strings.NewReplacer("duid", "DUID", "relay", "relay data", "peer-address", "link-local address").Replace(strings.Join(m.Origins, ", "))))
 		}
 	}

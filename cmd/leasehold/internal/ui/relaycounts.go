@@ -14,8 +14,8 @@ type relayCounts struct {
 	served     int
 	subscribed int            // served relays that have a subscription
 	silent     int            // relays for which no node has a recorded query
-	waiting    int            // relays that are not known to be served because their source may lack its newest leases
-	unproven   int            // relays without a finding of their own that are neither served, silent nor waiting
+	waiting    int            // relays whose state is unknown because the cluster may not have the newest leases of their source
+	unproven   int            // all remaining relays (not served, silent or waiting), except those with a finding of their own
 	failing    int            // unproven relays that have a failed step
 	byNode     map[string]int // the number of relays at each node; a relay counts where it is subscribed, or else where it last asked
 	since      time.Time      // when the nodes' query records begin
@@ -69,8 +69,8 @@ func (t relayCounts) silentSentence() string {
 	return formatCount(t.silent, "relay has", "relays have") + " not asked since " + formatClockTime(t.since) + ", when the nodes' records begin. Some relays ask only when they start."
 }
 
-// unknownSentence returns a sentence about the relays that are not known to be served. It returns "" if each relay is served or waits for a source.
-// The page names such a source elsewhere.
+// unknownSentence returns a sentence about the relays that are not known to be served. It leaves out the relays that are counted in t.waiting, because the
+// page names their source elsewhere. It returns "" if there is nothing to report.
 func (t relayCounts) unknownSentence(report *adminv1.RelayReport) string {
 	switch {
 	case t.known == 0:

@@ -50,7 +50,8 @@ func firstFailed(steps []diagnose.Step) int {
 	return slices.IndexFunc(steps, func(s diagnose.Step) bool { return s.State == diagnose.Failed })
 }
 
-// isRehearsed reports whether a step has failed in the rehearsal. The relay may never have asked, so the page must not say what the relay "gets".
+// isRehearsed reports whether the step s has failed in the rehearsal, the node's check of what a query of the relay would get. The relay itself may never
+// have sent a query, so the page must say what the relay "would get", not what it "gets".
 func isRehearsed(r *adminv1.Relay, s diagnose.Step) bool {
 	return s.Finding == diagnose.RelayIncomplete && diagnose.ProblemOf(r, adminv1.RelayProblem_HIDDEN) != nil
 }
@@ -183,7 +184,8 @@ func unreachableNodesNote(report *adminv1.RelayReport) string {
 	return "No answer from " + strings.Join(names, ", ") + ": what was asked there is missing here."
 }
 
-// relayHandle returns a name or an address that finds only this relay. Several relays outside the policy may share the name of one certificate.
+// relayHandle returns a name or an address that identifies only this relay. It returns the name only if the policy lists the relay by that name. Other
+// relays are identified by an address, because several of them may have their name from the same certificate.
 func relayHandle(x *adminv1.Relay) string {
 	if x.GetConfigured() {
 		return x.GetName()
@@ -217,7 +219,8 @@ func (s *Server) relayPage(r *request) *page {
 	if len(found) > 1 && relayHandle(found[0]) != name {
 		p := matchingRelaysPage(r, relayList{report, found}, "Each address that asks is a relay of its own.")
 		for _, row := range p.Tables[0].Rows {
-			if row[0].Href == subjectCell(diagnose.Relay, name).Href { // the entry itself, which has further leases
+			// This row is the policy's entry for the name, which has further leases. Its link would lead back to this page, so link to the leases instead.
+			if row[0].Href == subjectCell(diagnose.Relay, name).Href {
 				row[0].Href = relayLeasesHref(name)
 			}
 		}
@@ -252,7 +255,7 @@ func buildRelayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *
 		shown := step{stepState(o, x, s), s.Title, safeLines(cmp.Or(s.Short, s.Evidence))}
 		if s.State == diagnose.Failed {
 			f := &diagnose.Finding{Severity: shown.State, About: diagnose.Cluster, Title: x.GetName() + " " + describeFailure(x, s), Evidence: s.Evidence, Cure: s.Cure, Commands: s.Commands}
-			if isRehearsed(x, s) { // the headline and the first card have the rest
+			if isRehearsed(x, s) { // use a short title: the page's headline and the rehearsal's card already give the details
 				shown.Title = map[string]string{diagnose.StepAllowed: "It would be refused", diagnose.StepAnswer: "It would get no whole answer"}[s.ID]
 				f.Title = shown.Title
 			}
@@ -268,7 +271,8 @@ func buildRelayPage(r *request, report *adminv1.RelayReport, x *adminv1.Relay) *
 					lead = joinSentences(own.GetSize(), lead)
 				}
 			}
-			if !slices.ContainsFunc(p.Findings, func(o finding) bool { return o.ID == s.Finding && o.Cure == terminal.Text(f.GetCure()) }) { // one cause can fail two steps
+			// Do not add the same finding twice. One cause can make two steps fail.
+			if !slices.ContainsFunc(p.Findings, func(o finding) bool { return o.ID == s.Finding && o.Cure == terminal.Text(f.GetCure()) }) {
 				p.Findings = append(p.Findings, newFinding(f))
 			}
 		}

@@ -64,7 +64,7 @@ func (s *Server) searchPage(r *request) *page {
 	return p
 }
 
-// find asks the nodes for clients. If that fails, it returns the page that says why.
+// find sends a search for clients to the nodes. If the search fails, find returns an error page instead of an answer.
 func (s *Server) find(r *request, question *adminv1.FindRequest) (*adminv1.FindResponse, *page) {
 	question.Person = r.person
 	call, err := s.cluster.newCall()
@@ -112,7 +112,9 @@ func (s *Server) resultsPage(r *request, words string, answer *adminv1.FindRespo
 	customers := clientinfo.Customers(clientinfo.Present(answer))
 	isAsked := func(c clientinfo.Client) bool { return c.ID() == r.query.Get("duid") && c.Link == r.query.Get("link") }
 	if i := slices.IndexFunc(customers, func(c clientinfo.Customer) bool { return slices.ContainsFunc(c, isAsked) }); i >= 0 {
-		customers = customers[i : i+1] // a client may be on several links, and other ids may contain its id
+		// Show only the requested customer. The search may find more, because the same client may be on several links, and other ids may contain the
+		// client's id.
+		customers = customers[i : i+1]
 	}
 	p := &page{Clients: slices.Concat(customers...)}
 	if r.format() == "csv" {
@@ -129,7 +131,8 @@ func (s *Server) resultsPage(r *request, words string, answer *adminv1.FindRespo
 		for _, c := range customers[0] {
 			questions = append(questions, c.ID())
 		}
-		slices.SortStableFunc(questions[1:], func(a, b string) int { return len(a) - len(b) }) // a MAC address finds what its DUID finds, and more
+		// Search the archive for the shorter ids first. A MAC address finds all leases that a DUID made from it finds, and more.
+		slices.SortStableFunc(questions[1:], func(a, b string) int { return len(a) - len(b) })
 	default:
 		headline := formatCount(len(customers), "customer matches", "customers match")
 		if answer.GetCutShort() != "" {
@@ -142,7 +145,8 @@ func (s *Server) resultsPage(r *request, words string, answer *adminv1.FindRespo
 	return p
 }
 
-// finishAnswer adds notes on what a node's answer may lack, to the page and to the ticket. It also adds the link to the export.
+// finishAnswer adds warnings about what may be missing from a node's answer, both to the page and to its text for copying (p.Ticket). It also adds the
+// link to the CSV export.
 func (p *page) finishAnswer(r *request, answer *adminv1.FindResponse) {
 	var caveats []string
 	if why := answer.GetCutShort(); why != "" {
@@ -176,7 +180,8 @@ func searchLink(s string) cell {
 	return ident(s).withLink("search?q=" + url.QueryEscape(s))
 }
 
-// lineLink returns a link to the search for an identifier of a line. The identifier is quoted, because it may look like any other search text.
+// lineLink returns a link to the search for an identifier of an access line, such as a port or a remote-id. It passes the identifier through
+// searchtext.Quote, because the search could otherwise read it as an address or as hex octets.
 func lineLink(id string) cell {
 	if id == "" {
 		return cell{}

@@ -38,7 +38,7 @@ func stacked(parts ...string) cell {
 	return cell{Text: terminal.Text(strings.Join(parts, partSeparator)), Stacked: true}
 }
 
-// idents returns a cell with each identifier on its own line. JSON has spaces between them.
+// idents returns a cell with each identifier on its own line. In JSON, the identifiers are joined with spaces.
 func idents(list []string) cell {
 	c := stacked(list...)
 	c.Class, c.value = "id", terminal.Text(strings.Join(list, " "))
@@ -107,9 +107,9 @@ type table struct {
 	Rows   [][]cell
 	Empty  string // shown if there are no rows
 	Below  string
-	Notes  []string // more lines below
+	Notes  []string // further lines of text below the table
 	Pager  *pager   // set only for the page's main list, which has a filter and can be exported
-	Plain  bool     // the head is only for screen readers
+	Plain  bool     // the row with the column heads is hidden, except from screen readers
 
 	labels map[string]string // replaces some column heads on screen; Head itself must not change, because it gives the keys of JSON and CSV
 }
