@@ -34,8 +34,8 @@ type holder struct {
 type ending string
 
 const (
-	complete  ending = "complete"  // over UDP: there was an answer
-	unwatched ending = "unwatched" // the node is up to date, and says that no agent watches
+	complete  ending = "complete"  // the answer has ended without an error; over UDP, any answer is complete
+	unwatched ending = "unwatched" // the node is up to date, but says that no agent watches a DHCP server
 	partial   ending = "partial"   // the leases are followed by an error
 	none      ending = "none"
 )

@@ -208,7 +208,8 @@ func (w *world) changeDisk(name, state string) error {
 	return err
 }
 
-// commandCustomers takes `churn`, `rest`, `unicast`, `relayed`, or a change and a number.
+// commandCustomers runs the script command `customers`. Its arguments are `churn`, `rest`, `unicast`, `relayed`, or the name of a change followed by the
+// number of customers.
 func (w *world) commandCustomers(args []string) error {
 	if len(args) == 1 && (args[0] == "churn" || args[0] == "rest") {
 		w.with(func() { w.churn = args[0] == "churn" })

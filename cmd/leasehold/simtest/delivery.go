@@ -5,15 +5,17 @@ import (
 	"time"
 )
 
-// This file works out what the agents must have brought to the cluster, and what they could not read.
+// This file computes which changes the agents must have delivered to the cluster by now, and which changes the agents could not read.
 
-// hasDelivered reports whether even the slowest answer that ends now was asked for after the cluster had to have what the server did at t.
+// hasDelivered reports whether an answer that ends now must include what the server did at the time t. It allows for the slowest answer: even that
+// answer's query must have been sent after the deadline for delivering the change.
 func (s *server) hasDelivered(t time.Time) bool {
 	return t.Before(s.delivered) && time.Since(s.resumed) > bulkPatience && time.Since(t) > bulkPatience+promptly
 }
 
-// hasOffered reports whether a complete answer must have what a server did at t, even if it is the first after an outage of the nodes'
-// processes: that answer waits for the agents (docs/failures.md, After the outage).
+// hasOffered reports whether a complete answer must include what the server s did at the time t. The parameter asked is when the query was sent. The
+// result also applies to the first answer after the nodes' processes were down, because that answer waits for the agents (docs/failures.md, After the
+// outage).
 func (w *world) hasOffered(s *server, t, asked time.Time) bool {
 	worksNow := slices.ContainsFunc(w.majorities[:], func(m spell) bool { return m.covers(time.Now()) })
 	isQuiet := asked.Sub(w.nodeTrouble) > halfLineFailover && !slices.ContainsFunc(w.nodes[:], w.mayDetainAgent)
@@ -32,7 +34,7 @@ func (s *server) isWatchedLive() bool {
 	return isNormal && s.proves() && !s.hasUndeliveredLoss()
 }
 
-// noteDeliveries notes which of the servers' leases the cluster must have by now.
+// noteDeliveries records which leases of the pair's servers the cluster must have received by now.
 func (p *pair) noteDeliveries() {
 	if p.anyServer(func(s *server) bool { return !s.isWatchedLive() }) {
 		p.troubled = time.Now()
@@ -51,12 +53,14 @@ func (p *pair) noteDeliveries() {
 	}
 }
 
-// noteGaps notes what an agent could not read between its last delivery and due. If the agent has not read the end of a lease, that lease looks lost
-// (docs/ipv4.md, A source in doubt).
+// noteGaps records which changes the server's agent could not read between its last delivery and the time due. If the agent has missed the end of a lease,
+// the cluster must assume that the server has lost that lease (docs/ipv4.md, A source in doubt).
 func (s *server) noteGaps(due time.Time) {
 	p := s.pair
 	began := p.world.agents[s.index].since
-	mayHaveMetUnseen := !p.ipv4 && due.Sub(s.delivered) > askPause && p.met.Before(began.Add(askPause)) // docs/lease-ends.md
+	// After a break in the deliveries, the cluster must assume that the two DHCPv6 servers exchanged leases during the break. It may then keep a released
+	// lease until both servers report the release (docs/lease-ends.md).
+	mayHaveMetUnseen := !p.ipv4 && due.Sub(s.delivered) > askPause && p.met.Before(began.Add(askPause))
 	for _, l := range p.leases {
 		l.unseenLoss = l.unseenLoss || mayHaveMetUnseen
 		at := l.removed[s]
@@ -71,19 +75,20 @@ func (s *server) noteGaps(due time.Time) {
 	}
 	if s.hasUndeliveredLoss() {
 		p.lossReported = time.Now()
-		isUnlisted := !p.dhcpd && s.state == stopped // an agent cannot list a Kea that is down
+		isUnlisted := !p.dhcpd && s.state == stopped // an agent cannot fetch the list of leases from a Kea that is stopped
 		s.startsAfterLoss = s.startsAfterLoss || isUnlisted
 	}
 }
 
-// hidesExpiry reports whether a delivered DHCPv6 lease has run out, and a cleanup has removed its rows before the agent could read them. The lease
-// was overdue, so the cluster must assume that it may have been renewed and then lost.
+// hidesExpiry reports whether the agent could not see that a DHCPv6 lease ran out. This happens if the cluster has the lease, the lease runs out, and a
+// cleanup removes its rows from the lease file before the agent reads them. The lease was overdue in the cluster, so the cluster must assume that it may
+// have been renewed and then lost.
 func (s *server) hidesExpiry(l *lease) bool {
 	wasDelivered := l.began.Before(s.delivered) && l.until.After(s.delivered)
 	return !s.pair.ipv4 && wasDelivered && !l.released && l.until.Before(s.cleaned)
 }
 
-// noteDelivery notes that the cluster must have all that the server did before due.
+// noteDelivery records that the cluster must have received everything that the server did before the time due.
 func (s *server) noteDelivery(due time.Time) {
 	if due.Sub(s.delivered) > promptly {
 		s.resumed = time.Now()

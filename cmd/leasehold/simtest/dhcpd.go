@@ -62,7 +62,7 @@ func (s *server) formatDhcpdLease(r record, e event) string {
 		state, b.circuit = "free", 0
 	}
 	client := fmt.Sprintf("  hardware ethernet %v;\n", net.HardwareAddr(macOf(r.lease.client)))
-	if e == released && r.lease.declined { // dhcpd keeps the address, without a client
+	if e == released && r.lease.declined { // dhcpd marks a declined address as abandoned, and records no client for it
 		ends, state, client, b.circuit = r.ended+s.pair.lifetime(), "abandoned", "", 0
 	}
 	text := fmt.Sprintf("lease %v {\n", r.lease.address)

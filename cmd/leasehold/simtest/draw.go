@@ -112,12 +112,12 @@ func faultKinds() map[string]func(drawing) fault {
 		"unicast": func(d drawing) fault {
 			return fault{[]string{"renewals"}, []string{"customers unicast"}, []string{"customers relayed"}}
 		},
-		"split": func(d drawing) fault { // the second server gives addresses that the first has given
+		"split": func(d drawing) fault { // the servers are cut off from each other, and one gives out addresses that the other has already given
 			f := cutOf("server1 server2")
 			f.begin = append(f.begin, "wait 25s", "customers join 4", "customers double 2")
 			return f
 		},
-		"emptied": func(d drawing) fault { // servers without data give addresses that are in use
+		"emptied": func(d drawing) fault { // both servers lose their leases, and then give out addresses that are still in use
 			return fault{[]string{"server1", "server2"}, []string{"kill dhcp1 dhcp2", "lose dhcp1", "lose dhcp2", "start dhcp1 dhcp2", "wait 25s", "customers double 3"}, nil}
 		},
 		"freeze": func(d drawing) fault { return simple("freeze", "thaw", d.node()) },

@@ -5,23 +5,26 @@ import (
 	"time"
 )
 
-// This file lists all wrong answers that the judges accept, and the excuse for each. The files excuses_*.go have the conditions.
+// This file lists all wrong answers that the judges accept, and the excuse for each. The files excuses_*.go have the helper functions that decide whether
+// an excuse applies.
 
-// excuse is a limit of a promise. The manual states each such limit. An empty excuse means that there is none.
+// excuse is a reason why a judge accepts a wrong or missing answer. Each excuse is a limit of the product's promises, and the manual states it. The empty
+// string means that there is no excuse.
 type excuse string
 
-// Why a node may say less than it should.
+// These excuses allow a node to give a partial answer, or no answer.
 const (
 	nodeIsDown  excuse = "the node starts, stops or is frozen"                        // docs/failures.md, the first table
 	isolated    excuse = "the node has not been up to date within read.max_isolation" // docs/failures.md, Partial answers
-	noMajority  excuse = "the node may not reach a working majority and its leader"   // the same
+	noMajority  excuse = "the node may not reach a working majority and its leader"   // docs/failures.md, Partial answers
 	slowDisk    excuse = "a slow disk makes looks and answers late"                   // docs/failures.md, disks are slow
 	noLook      excuse = "an agent whose word is needed cannot look at its server"    // docs/ipv4.md; docs/failures.md, Overdue leases
-	dataInDoubt excuse = "a server may have lost data that no agent has read"         // the same
+	dataInDoubt excuse = "a server may have lost data that no agent has read"         // docs/ipv4.md; docs/failures.md, Overdue leases
 	disputed    excuse = "the servers may disagree about who has the address"         // docs/ipv4.md, A source in doubt
 )
 
-// A lease that was delivered stays until it runs out, or until its end or its successor is delivered (docs/lease-ends.md).
+// These excuses follow from one rule (docs/lease-ends.md). Once an agent has delivered a lease, the cluster keeps that lease until it runs out, or until
+// an agent delivers its end or the next lease of its address.
 const (
 	ranOut      excuse = "what was delivered of the lease has run out" // docs/ipv4.md, The promise
 	deleted     excuse = "an operator has ended every copy of the lease that the cluster can know of"
@@ -31,7 +34,7 @@ const (
 	unconfirmed excuse = "a server whose agent has not confirmed the release may have the lease too"
 )
 
-// docs/failures.md, Wrong clocks.
+// These excuses apply if a server or a node has a wrong clock (docs/failures.md, Wrong clocks).
 const (
 	misdated     excuse = "a server's wrong clock has dated or read the lease, and no later renewal is delivered"
 	drifted      excuse = "cluster time follows the wrong clocks of nodes"
@@ -39,12 +42,12 @@ const (
 	timeWasLost  excuse = "all nodes were down, and have taken cluster time from wrong clocks"
 )
 
-// docs/lease-ends.md, Routes that no lease confirms.
+// forgottenEnd allows a router to keep the route of an ended lease (docs/lease-ends.md, Routes that no lease confirms).
 const forgottenEnd excuse = "the cluster has forgotten the end of the lease, so its route stays until it would have run out"
 
-// excuseRefusal returns why a node may give routers nothing.
+// excuseRefusal returns the excuse for a node that gives routers no leases at all, or "" if there is no excuse.
 func (w *world) excuseRefusal(n *node) excuse {
-	isolation := time.Since(n.lastComplete) // endless if the node has never been up to date
+	isolation := time.Since(n.lastComplete) // the largest possible duration if the node has never been up to date
 	longest := w.settings.maxIsolation - time.Minute
 	switch {
 	case !n.worksSince(time.Now().Add(-bulkPatience)), n.disk.Load().full: // a full disk stops the node
@@ -57,7 +60,7 @@ func (w *world) excuseRefusal(n *node) excuse {
 	return ""
 }
 
-// excuseIncomplete returns why an answer may be partial, or missing.
+// excuseIncomplete returns the excuse for an answer that is partial or missing, or "" if there is no excuse.
 func (w *world) excuseIncomplete(a *answer) excuse {
 	p, n := a.pair, a.node
 	switch {
@@ -67,7 +70,8 @@ func (w *world) excuseIncomplete(a *answer) excuse {
 		return slowDisk
 	case !p.isWatched():
 		return noLook
-	case !p.ipv4: // the cases below only hinder a look, and only DHCPv4 answers wait for a look
+	// The cases below only prevent the agents from checking their servers for new leases during a query. Only DHCPv4 answers wait for that check.
+	case !p.ipv4:
 		return ""
 	case w.isCutOffFromLeader(n):
 		return noMajority
@@ -81,7 +85,8 @@ func (w *world) excuseIncomplete(a *answer) excuse {
 	return ""
 }
 
-// excuseLostLease returns why any answer, even a "no", may lack a lease in use.
+// excuseLostLease returns the excuse for an answer that omits the lease l, which is still in use, or "" if there is no excuse. These excuses apply to
+// every answer, even to one that says "no lease".
 func (p *pair) excuseLostLease(l *lease) excuse {
 	switch {
 	case p.mayHaveEndedByDrift(l):
@@ -96,7 +101,8 @@ func (p *pair) excuseLostLease(l *lease) excuse {
 	return ""
 }
 
-// excuseWithheldLease returns why an answer may lack a lease in use. It excuses no answer that says "no lease".
+// excuseWithheldLease returns the excuse for an answer that omits the lease l, which is still in use, or "" if there is no excuse. Unlike excuseLostLease,
+// it never excuses an answer that says "no lease".
 func (w *world) excuseWithheldLease(a *answer, l *lease) excuse {
 	p, n := a.pair, a.node
 	shown := n.witness[l].until
@@ -108,7 +114,7 @@ func (w *world) excuseWithheldLease(a *answer, l *lease) excuse {
 	case p.isOverdueByJump(l):
 		return timeWasLost
 	case a.isCurrent():
-	case w.mayEndEarly(shown): // the node may lack the last renewal
+	case w.mayEndEarly(shown): // the node may not have received the last renewal, so use the end that the node has reported before
 		return drifted
 	case n.takesForRunOut(shown):
 		return startedAlone
@@ -116,11 +122,14 @@ func (w *world) excuseWithheldLease(a *answer, l *lease) excuse {
 	return ""
 }
 
-// excuseWrongLease returns why an answer may have a lease in use at a former port, or a former lease of its address.
+// excuseWrongLease returns the excuse for an answer that has outdated data for the lease l, or "" if there is no excuse. The answer names the holder h,
+// which is the same client at a former port, or another client of the address.
 func (p *pair) excuseWrongLease(l *lease, h holder) excuse {
 	hasOnlyLostPort := p.dhcpd && h.client == l.client && h.port == 0
 	switch {
-	case hasOnlyLostPort && l.lapsed && !p.agreesOn(l): // the partner's copy has no port (docs/isc-dhcpd.md, A failover pair)
+	// In a dhcpd pair, the partner's copy of a lease has no port (docs/isc-dhcpd.md, A failover pair). The cluster may have only that copy after its own
+	// has run out.
+	case hasOnlyLostPort && l.lapsed && !p.agreesOn(l):
 		return ranOut
 	case p.mayPreferRival(l, h):
 		return givenTwice
@@ -130,7 +139,8 @@ func (p *pair) excuseWrongLease(l *lease, h holder) excuse {
 	return p.excuseLostLease(l)
 }
 
-// excuseWrongTime returns why an answer may end a lease later than its server does, by the time late.
+// excuseWrongTime returns the excuse for an answer that has the wrong end time for a lease, or "" if there is no excuse. The parameter late is how much
+// later the lease ends in the answer than at its server. It is negative if the lease ends too early.
 func (p *pair) excuseWrongTime(l *lease, late time.Duration) excuse {
 	w := p.world
 	switch {
@@ -146,7 +156,8 @@ func (p *pair) excuseWrongTime(l *lease, late time.Duration) excuse {
 	return p.excuseLostLease(l)
 }
 
-// excuseReleasedLease returns why an answer may still have a released lease that every server has removed.
+// excuseReleasedLease returns the excuse for an answer that still has a released lease, although every server has removed that lease. It returns "" if
+// there is no excuse.
 func (p *pair) excuseReleasedLease(l *lease) excuse {
 	switch {
 	case l.isEndUnread:
@@ -159,11 +170,12 @@ func (p *pair) excuseReleasedLease(l *lease) excuse {
 	return ""
 }
 
-// excuseExpiredLease returns why an answer may still have a lease that has run out, although both agents have looked since.
+// excuseExpiredLease returns the excuse for an answer that still has a lease that has run out, although both agents have checked their servers since then.
+// It returns "" if there is no excuse.
 func (p *pair) excuseExpiredLease(l *lease) excuse {
 	w := p.world
 	switch {
-	case !p.ipv4 && p.mayHaveLostData(): // it may have been renewed
+	case !p.ipv4 && p.mayHaveLostData(): // the cluster must assume that a renewal of the lease was among the lost data
 		return dataInDoubt
 	case p.misdated[l.address]:
 		return misdated
@@ -177,7 +189,7 @@ func (p *pair) excuseExpiredLease(l *lease) excuse {
 	return ""
 }
 
-// excuseStaleRoute returns why a router may keep a lease that the cluster has ended.
+// excuseStaleRoute returns the excuse for a router that keeps a lease which the cluster has ended, or "" if there is no excuse.
 func (w *world) excuseStaleRoute(f *follower, l *lease) excuse {
 	if f == w.router.routes && f.missedEnds.After(l.began) {
 		return forgottenEnd

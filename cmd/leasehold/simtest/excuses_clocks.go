@@ -2,10 +2,10 @@ package simtest
 
 import "time"
 
-// This file says what wrong clocks may have done (docs/failures.md, Wrong clocks).
+// This file decides which errors in an answer a wrong clock can explain (docs/failures.md, Wrong clocks).
 
-// noteClocks marks each address whose lease was dated or read by a server's wrong clock. The mark stays until both agents have delivered a later
-// renewal.
+// noteClocks adds an address to p.misdated if a server's clock is wrong now, or was wrong when the server wrote the time of the address's lease. The
+// address stays in p.misdated until both agents have delivered a later renewal.
 func (p *pair) noteClocks() {
 	hasWrongClock := p.anyServer(func(s *server) bool { return s.computer.clockOffset() != 0 })
 	for _, l := range p.leases {
@@ -21,7 +21,7 @@ func (p *pair) noteClocks() {
 	}
 }
 
-// stampError returns how far ahead the server's clock was when it dated the record; 0 for no record.
+// stampError returns how far the server's clock was ahead when the server wrote the record's timestamp. It returns 0 for an empty record.
 func (r record) stampError() time.Duration {
 	if r.lease == nil {
 		return 0
@@ -29,8 +29,8 @@ func (r record) stampError() time.Duration {
 	return seconds(r.stamp - r.renewed.Unix())
 }
 
-// noteReadAhead records by how much a server's clock overstates the age of a lease's newest transaction. It does so only while the cluster lacks
-// that transaction.
+// noteReadAhead updates l.readAhead. If a server's clock is ahead, the newest transaction of the lease looks older to the agent than it is, and readAhead
+// is the largest such error. The field is updated only while the cluster does not have that transaction yet.
 func (p *pair) noteReadAhead(l *lease) {
 	for _, s := range p.servers {
 		if l.shownUntil.Add(roundingSlack).Before(l.until) && s.hasNewest(l) {
@@ -39,13 +39,14 @@ func (p *pair) noteReadAhead(l *lease) {
 	}
 }
 
-// wasReadAhead reports whether a lease may have ended early, because only agents whose clocks were ahead have read its newest transaction.
+// wasReadAhead reports whether the cluster may have ended the lease early because of a wrong clock. This can happen if only agents whose clocks were ahead
+// have read the lease's newest transaction.
 func (l *lease) wasReadAhead() bool {
 	return l.readAhead > 0 && time.Until(l.until) < l.readAhead+roundingSlack
 }
 
-// mayBeMisordered reports whether the cluster may have had to order the leases of an address by their wrong dates. The cluster needs no date if an
-// agent sees the grant or the move as it happens.
+// mayBeMisordered reports whether the cluster may have used wrong timestamps to decide which lease of an address is the newest. The cluster does not need
+// the timestamps if an agent sees the grant or the move as it happens.
 func (p *pair) mayBeMisordered(l *lease) bool {
 	return p.misdated[l.address] && !p.troubled.Before(l.moved.Add(-time.Second))
 }
@@ -57,7 +58,7 @@ func (p *pair) hadWrongClockSince(t time.Time) bool {
 	})
 }
 
-// hasInFuture reports whether a server has a lease that was dated far into the future. Each resync lists it again.
+// hasInFuture reports whether a server has the lease l with a timestamp far in the future. The agent sends such a lease again in each resync.
 func (p *pair) hasInFuture(l *lease) bool {
 	return p.anyServer(func(s *server) bool {
 		r := s.records[l.address]
@@ -65,7 +66,7 @@ func (p *pair) hasInFuture(l *lease) bool {
 	})
 }
 
-// hasByLateClock reports whether a running server whose clock is behind still has a lease in force.
+// hasByLateClock reports whether a running server still treats the lease l as active, and that server's clock is behind.
 func (p *pair) hasByLateClock(l *lease) bool {
 	return p.anyServer(func(s *server) bool {
 		r := s.records[l.address]
@@ -100,19 +101,20 @@ func (w *world) mayEndEarly(t time.Time) bool {
 	return !t.IsZero() && time.Until(t) < early
 }
 
-// mayHaveEndedByDrift is mayEndEarly for each version of a lease that may be the cluster's newest.
+// mayHaveEndedByDrift reports whether the cluster may have ended the lease early, because cluster time has followed a wrong clock. The cluster may not
+// have the last renewal, so the function also checks the earlier end times that the cluster may have.
 func (p *pair) mayHaveEndedByDrift(l *lease) bool {
 	w := p.world
 	switch {
 	case l.isGivenUp() && w.mayEndEarly(l.shownUntil):
 		return true
-	case time.Since(l.renewed) < roundingSlack && w.mayEndEarly(l.formerUntil): // the renewal has come during the query
+	case time.Since(l.renewed) < roundingSlack && w.mayEndEarly(l.formerUntil): // the renewal happened during the query, so the answer may use the former end
 		return true
 	}
 	return w.mayEndEarly(l.until)
 }
 
-// mayDriftBy reports whether cluster time may have gained or lost so much during one lease.
+// mayDriftBy reports whether wrong clocks of nodes may have shifted cluster time by as much as d, during the lifetime of one lease.
 func (w *world) mayDriftBy(d time.Duration) bool {
 	return w.hasHadWrongNodeClock() && d < w.settings.lifetime/10+leaderStep
 }
@@ -122,13 +124,15 @@ func (w *world) mayHaveLostTimeSince(t time.Time) bool {
 	return w.hasHadWrongNodeClock() && w.allDown.After(t)
 }
 
-// isOverdueByJump reports whether an IPv4 lease may be withheld, because cluster time has jumped forward and an agent has not reported since.
+// isOverdueByJump reports whether an answer may omit an IPv4 lease because cluster time has jumped forward. This is allowed until every agent has reported
+// again after the jump.
 func (p *pair) isOverdueByJump(l *lease) bool {
 	jumped := p.world.jumped
 	return p.ipv4 && l.began.Before(jumped) && p.anyServer(func(s *server) bool { return !s.hasDelivered(jumped) })
 }
 
-// ownClockError returns by how much a node is wrong about the time, if it has not been up to date since its start.
+// ownClockError returns how far a node's clock is ahead, if the node must rely on that clock. This is the case if the node has not been up to date with
+// the cluster since its start. Otherwise the result is 0.
 func (n *node) ownClockError() time.Duration {
 	if n.lastComplete.Before(n.started) {
 		return max(n.computer.clockOffset(), 0)
@@ -136,7 +140,8 @@ func (n *node) ownClockError() time.Duration {
 	return 0
 }
 
-// takesForRunOut reports whether a node that has started alone may believe that a lease has run out. The lease lasts until t.
+// takesForRunOut reports whether the node may believe that a lease has run out, although the lease lasts until the time t. This can happen if the node has
+// started without the other nodes, and its own clock is ahead.
 func (n *node) takesForRunOut(t time.Time) bool {
 	return !t.IsZero() && n.ownClockError() > 0 && time.Until(t) < n.ownClockError()+roundingSlack
 }

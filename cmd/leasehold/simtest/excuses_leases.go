@@ -2,9 +2,10 @@ package simtest
 
 import "time"
 
-// This file says what the agents could have told the cluster of one lease (docs/lease-ends.md).
+// This file decides what the agents could have reported to the cluster about a single lease (docs/lease-ends.md).
 
-// noteGivenUp marks the leases whose newest renewal no server has that still counts.
+// noteGivenUp sets givenUp for each lease in use whose newest renewal is missing at all servers. A server in maintenance is treated as if it had no
+// leases.
 func (p *pair) noteGivenUp(leases ...*lease) {
 	for _, l := range leases {
 		if !l.inUse() || p.anyServer(func(s *server) bool { return !s.inMaintenance && s.hasNewest(l) }) {
@@ -19,20 +20,21 @@ func (p *pair) noteGivenUp(leases ...*lease) {
 
 func (l *lease) isGivenUp() bool { return !l.givenUp.IsZero() }
 
-// isDeleted reports whether an operator has deleted a lease, or has put its server into maintenance. In both cases the cluster must know of no other
-// copy.
+// isDeleted reports whether the cluster may end a lease because an operator has deleted it, or has put its server into maintenance. In both cases, this
+// applies only if the cluster knows of no other copy of the lease.
 func (l *lease) isDeleted() bool {
 	return (l.mayBeEnded && l.isGivenUp()) || l.isOnlyGrantedAgain()
 }
 
-// isOnlyGrantedAgain reports whether a lease is left only at a server that has granted it again, and whose agent has not delivered that.
+// isOnlyGrantedAgain reports whether the only remaining copy of a lease is a new grant that the cluster may not have yet. A server has granted the lease
+// again while it was alone, its partner does not have the lease any more, and the agent has not delivered the new grant.
 func (l *lease) isOnlyGrantedAgain() bool {
 	s := l.grantedAgain
 	return s != nil && l.mayBeEnded && s.partner().records[l.address].lease != l && !s.hasDelivered(s.records[l.address].since)
 }
 
-// mayWithhold reports whether the node cannot know if a client still uses an IPv4 lease. That is so if a server has dropped the lease without a
-// release, and no other copy has reached the node.
+// mayWithhold reports whether the answer may omit an IPv4 lease, because the node cannot know if the client still uses the lease. This is the case if a
+// server has dropped the lease without a release, and no other server's copy has reached the node.
 func (a *answer) mayWithhold(l *lease) bool {
 	p, n := a.pair, a.node
 	hasDeliveredCopy := func(s *server) bool {
@@ -40,11 +42,11 @@ func (a *answer) mayWithhold(l *lease) bool {
 		switch {
 		case r.lease != l:
 			return false
-		case a.ending == complete: // the node has waited for a look at each server
+		case a.ending == complete: // before a complete answer, the node has waited until the agents checked each server
 			return true
 		case !n.upToDate.covers(time.Now()) && n.lastComplete.Before(s.resumed):
 			return false
-		case time.Since(s.delivered) > p.world.settings.lifetime/3: // an earlier version may have run out
+		case time.Since(s.delivered) > p.world.settings.lifetime/3: // the delivered version of the lease may have run out, so require the newest version
 			return s.hasDelivered(r.written)
 		}
 		return s.hasDelivered(r.since)
@@ -53,8 +55,8 @@ func (a *answer) mayWithhold(l *lease) bool {
 	return p.ipv4 && wasDropped && !p.anyServer(hasDeliveredCopy)
 }
 
-// mayPreferRival reports whether the cluster may answer with h in place of l. That happens if the address was given twice, and h is the other
-// client, whose transaction may be the newest that was delivered.
+// mayPreferRival reports whether the cluster may answer with the holder h instead of the lease l. This applies only if the address was given to two
+// clients, and h is the other client. The answer is allowed if that client's transaction may be the newest one that the cluster has received.
 func (p *pair) mayPreferRival(l *lease, h holder) bool {
 	if l.rival == nil || h.client != l.rival.client {
 		return false
@@ -67,7 +69,8 @@ func (p *pair) agreesOn(l *lease) bool {
 	return !p.anyServer(func(s *server) bool { return !s.hasNewest(l) || !s.hasDelivered(s.records[l.address].written) })
 }
 
-// mayBeAtAbsentServer reports whether the cluster must assume that a server still has a released lease, because it had no news from that server.
+// mayBeAtAbsentServer reports whether the cluster must assume that a server still has a released lease, because that server's agent has not reported the
+// release.
 func (p *pair) mayBeAtAbsentServer(l *lease) bool {
 	return p.anyServer(func(s *server) bool {
 		isUnread := !p.ipv4 && !s.proves()
@@ -78,7 +81,8 @@ func (p *pair) mayBeAtAbsentServer(l *lease) bool {
 	})
 }
 
-// isRemovedEverywhere reports whether every server that has had the lease has removed it after its release, and the cluster must know that.
+// isRemovedEverywhere reports whether every server that had the lease has removed it after its release, and the agents must have delivered each removal by
+// now.
 func (l *lease) isRemovedEverywhere() bool {
 	for s, at := range l.removed {
 		if at.IsZero() || !s.hasDelivered(at) {
@@ -88,8 +92,8 @@ func (l *lease) isRemovedEverywhere() bool {
 	return true
 }
 
-// longestTransit returns for how long the report of a transaction at t may have been on its way. In the cluster, the lease may last that much longer
-// (docs/lease-ends.md).
+// longestTransit returns the longest time that a transaction at the time t may have needed to reach the cluster. In the cluster, the lease may end that
+// much later than at its server (docs/lease-ends.md).
 func (p *pair) longestTransit(t time.Time) time.Duration {
 	arrived := t.Add(failover)
 	for _, s := range p.servers {
