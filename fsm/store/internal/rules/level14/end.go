@@ -8,32 +8,35 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
 
-// reportedEnd is what a reported end does to the active lease of its address.
+// reportedEnd says what happens to the active lease of an address when a server reports that a lease of this address has ended.
 type reportedEnd uint8
 
 const (
-	endIsForOtherLease reportedEnd = iota // nothing happens
-	endIsTooOld                           // the lease stays, and the reporter loses its claim
+	endIsForOtherLease reportedEnd = iota // the report is about another lease, so the active lease stays
+	endIsTooOld                           // the lease stays, but the reporting server loses its claim to the lease
 	endIsDeletion                         // the lease ends, unless another server has it
-	endIsExpiry                           // the lease ends, and keeps the time of its last transaction
+	endIsExpiry                           // the lease ends, and the time of its last transaction stays unchanged
 	endIsTransaction                      // the lease ends at the reported time
 )
 
-// judgeReportedEnd decides what the reported end c does to the stored active lease.
+// judgeReportedEnd decides what happens to the stored active lease when a server reports the end c.
 func (r *Rules) judgeReportedEnd(by *source.Reporter, c *binding.Change, report *record.Entry, stored *table.Stored) reportedEnd {
 	b, old := &c.Binding, &stored.Entry
 	namesClient, ownLease := len(b.DUID) > 0, old.Source == by.Number
 	expiry := c.Reason == binding.Expired
-	// A server that has got the lease by withdrawClaim may know only an older transaction.
+	// A server becomes the owner of a lease when its partner deletes the lease (see withdrawClaim). The new owner may know only an older transaction, so
+	// the time of its report is not compared.
 	inherited := old.Replaced && ownLease && old.Generation == by.Generation
 	winsByOrder := !expiry && (inherited || r.endWinsByOrder(by, old))
 	newEnough := winsByOrder || r.reportWins(binding.News{Event: binding.End, Expiry: expiry}, by, old, record.ClampTime(b.LastTransaction), false)
 	switch {
 	case namesClient && (!r.isSameClient(by, stored, b.DUID, report) || b.IAID != old.IAID):
 		return endIsForOtherLease
-	case !namesClient && old.IPv4() && !ownLease: // it may mean a lease that has lost against this one
+	case !namesClient && old.IPv4() && !ownLease:
+		// A report without a client may be about this source's own lease, which has lost the address to the stored lease.
 		return endIsForOtherLease
-	case !namesClient && c.Reason == binding.Deleted && ownLease && r.hasLost(by, old): // it means what a restore has brought
+	case !namesClient && c.Reason == binding.Deleted && ownLease && r.hasLost(by, old):
+		// The server does not have the stored lease. So it has deleted another lease, which came from a restored backup.
 		return endIsForOtherLease
 	case !newEnough, r.mayReleaseEarlierLease(by, c, old):
 		return endIsTooOld
@@ -45,7 +48,8 @@ func (r *Rules) judgeReportedEnd(by *source.Reporter, c *binding.Change, report 
 	return endIsTransaction
 }
 
-// mayReleaseEarlierLease reports whether a resync may repeat an old release c, after which the client has got the lease e from the reporter's partner.
+// mayReleaseEarlierLease reports whether the release c may be about an earlier lease, and not about the stored lease e. This happens if a resync repeats
+// an old release, and the client has since got e from the partner of the reporting server.
 func (r *Rules) mayReleaseEarlierLease(by *source.Reporter, c *binding.Change, e *record.Entry) bool {
 	if c.Reason != binding.Released || !mayRepeatEarlierEnd(by, c, e.LastTransaction) || e.Source != by.Number {
 		return false
@@ -54,12 +58,14 @@ func (r *Rules) mayReleaseEarlierLease(by *source.Reporter, c *binding.Change, e
 	return reporter != nil && !r.hasClaim(reporter, e) && r.Sources.Claimant(&owner, e, reporter) != nil
 }
 
-// mayRepeatEarlierEnd reports whether the end c comes in a resync, and may belong to a transaction that is older than the time "granted".
+// mayRepeatEarlierEnd reports whether the end c comes in a resync, and may be older than a lease. The parameter granted is the time of that lease's last
+// transaction.
 func mayRepeatEarlierEnd(by *source.Reporter, c *binding.Change, granted binding.Time) bool {
 	return by.IsStillListing() && c.Binding.LastTransaction < granted+record.AgeSlack-record.HalfSecond
 }
 
-// hasLost reports whether the lease e is missing since a resync, and the reporter is an agent whose server has no version of it.
+// hasLost reports whether the reporting agent's server has lost the lease e. This is true if a resync has found e missing, and the server has no version
+// of e.
 func (r *Rules) hasLost(by *source.Reporter, e *record.Entry) bool {
 	reporter := r.Sources.RunningAgent(by.Number, by.Generation)
 	return reporter != nil && r.Sources.At(e.Source).Lacks(e.Generation) && !r.hasCopy(reporter, e)
@@ -74,7 +80,8 @@ func (r *Rules) EndReported(by *source.Reporter, c *binding.Change) rules.Outcom
 		r.options = l.AppendOptions(r.options[:0])
 		report.Options = r.options
 	}
-	r.endDispute(c.Binding.DUID, &report) // first, because the next call marks the lease as dropped
+	// Call endDispute before settleConflicts, because settleConflicts marks the disputed lease as dropped.
+	r.endDispute(c.Binding.DUID, &report)
 	r.settleConflicts(&report)
 	r.endDisplaced(by, c, &report)
 	stored, found := r.Table.FindAddress(&a)
@@ -106,12 +113,13 @@ func (r *Rules) EndReported(by *source.Reporter, c *binding.Change) rules.Outcom
 	return rules.Changed
 }
 
-// endReassigned ends a lease that has lost its address to a reported one. conflict.go has decided that.
+// endReassigned ends the stored lease, because a newly reported lease has won its address. The rules in conflict.go choose the winner.
 func (r *Rules) endReassigned(by *source.Reporter, stored *table.Stored) {
 	r.StoreInferredEnd(by, stored.Place, stored.DUID, &stored.Entry, binding.Reassigned)
 }
 
-// endSwept ends a lease that the sweep of its source has selected, unless it passes to another server that has it.
+// endSwept ends a lease that the sweep of its source has selected. If another server also has the lease, that server may become the owner instead (see
+// passOn).
 func (r *Rules) endSwept(src *source.Source, key record.EntryKey) {
 	if !r.passOn(src, key) {
 		r.EndAt(nil, key, binding.Swept)
@@ -126,7 +134,7 @@ func (r *Rules) EndReplaced(by *source.Reporter, key record.EntryKey) {
 	}
 }
 
-// storeReportedEnd stores the reported end c. It belongs to the reporter's source, even if another source owned the lease.
+// storeReportedEnd stores the reported end c. The stored end belongs to the reporter's source, even if another source owned the lease.
 func (r *Rules) storeReportedEnd(by *source.Reporter, stored *table.Stored, c *binding.Change) {
 	end := stored.Entry
 	end.State, end.LastTransaction, end.Source = c.Reason, record.ClampTime(c.Binding.LastTransaction), by.Number
@@ -139,7 +147,8 @@ func (r *Rules) storeReportedEnd(by *source.Reporter, stored *table.Stored, c *b
 	}
 }
 
-// SettleDue extends a lease that is due to another server's claim, and checks a presumed lease.
+// SettleDue handles two special cases of a lease that is due. An IPv4 lease may be extended to the later expiry that another server has reported (see
+// extendToClaim). A lease that a server is only presumed to have is kept or ended (see staysPresumed). In other cases isSettled is false.
 func (r *Rules) SettleDue(key record.EntryKey, old *record.Entry) (isSettled, hasEnded bool) {
 	switch {
 	case r.extendToClaim(key, *old):
@@ -154,10 +163,10 @@ func (r *Rules) SettleDue(key record.EntryKey, old *record.Entry) (isSettled, ha
 	return true, hasEnded
 }
 
-// IsDeleted reports whether a lease was presumed to be at a server, and its agent has not found it.
+// IsDeleted reports whether the lease e must end as deleted: a server was only presumed to have e, and that server's agent has not found e.
 func (r *Rules) IsDeleted(e *record.Entry) bool { return r.isOnlyPresumed(e) && !r.staysPresumed(e) }
 
-// Expire ends a lease that has run out. If another server has the same IPv4 lease with a later expiry, its claim becomes a contest.
+// Expire ends a lease that has run out. If another server has the same IPv4 lease with a later expiry, that server's copy is kept as a contest.
 func (r *Rules) Expire(key record.EntryKey) bool {
 	old, ended := r.EndAt(nil, key, binding.Expired)
 	if ended {
@@ -166,10 +175,11 @@ func (r *Rules) Expire(key record.EntryKey) bool {
 	return ended
 }
 
-// MarkReplaced marks a lease that ends if the running resync lacks it.
+// MarkReplaced marks a lease as replaced. A marked lease ends if the running resync does not list it.
 func (r *Rules) MarkReplaced(key record.EntryKey) { r.Table.MarkReplaced(key) }
 
-// replaceMissing also forgets that the client was displaced: such a lease is missing, too, but only a contest is left of it.
+// replaceMissing calls Rules.ReplaceMissing for a client that has got the new lease e. It also removes the client's contest, if another client has taken
+// the client's former IPv4 address. That former lease is missing too, but it is stored only as a contest.
 func (r *Rules) replaceMissing(by *source.Reporter, home binding.LinkID, duid []byte, e *record.Entry) {
 	if e.IPv4() && !by.IsStillListing() {
 		r.Sources.SettleMovedOn(duid, e, home)

@@ -12,15 +12,15 @@ import (
 // Rules is the rules.Decision of level 14.
 type Rules struct {
 	*rules.Rules
-	Disputes  disputes                    // for operators; no rule reads them
-	deletions map[record.Address]deletion // likewise
+	Disputes  disputes                    // only shown to operators; no rule depends on the disputes
+	deletions map[record.Address]deletion // leases that one server has deleted and another still has; also only for operators
 
 	options []byte                                        // buffer for the options of an IPv4 lease that keeps its option 82
 	further [record.MaxAgents * record.FurtherOctets]byte // buffer for the claims to one lease
-	marked  [record.MaxAgents * record.FurtherOctets]byte // a second one, for markHolders
+	marked  [record.MaxAgents * record.FurtherOctets]byte // a second buffer for claims, which markHolders uses
 }
 
-// New returns the decision for these rules.
+// New returns the rules.Decision of level 14. It builds on r, which has the rules that all levels share.
 func New(r *rules.Rules) *Rules {
 	return &Rules{Rules: r, Disputes: disputes{limit: maxDisputes}, deletions: map[record.Address]deletion{}}
 }

@@ -44,7 +44,7 @@ func hasOwnOption82(e *record.Entry) bool {
 // against k, so its other fields are not used.
 func (r *Rules) supplyOption82(by *source.Reporter, k *table.Stored, e *record.Entry) rules.Outcome {
 	at := k.Key()
-	old, ok := r.Table.Get(at) // its claims may have changed
+	old, ok := r.Table.Get(at) // read the lease again, because its claims may have changed since k was read
 	l, info := record.Lease4(k.DUID, old.Options), record.Lease4(nil, e.Options).RelayAgentInfo
 	switch {
 	case !ok || len(info) == 0 || e.HasOlderOption82() || !e.LastsUntil(old.LastTransaction):

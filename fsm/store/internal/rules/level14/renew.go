@@ -29,7 +29,8 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 	if old.Source != e.Source || by.IsOfOtherServer(&old) {
 		r.settleConflicts(e)
 		r.noteDispute(duid, &old, duid, e)
-		if e.IPv4() && r.Sources.SettleDisplaced(duid, e) { // see endDisplaced
+		// The client has reported use of this address again, so it is not a displaced client any more. See endDisplaced for such clients.
+		if e.IPv4() && r.Sources.SettleDisplaced(duid, e) {
 			r.Sources.SettleDeleted(e)
 		}
 	}
@@ -64,7 +65,8 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 
 // hasSameTimes reports whether the report e only repeats the times of the stored lease. Relays need not be told of such a report.
 func (r *Rules) hasSameTimes(by *source.Reporter, old, e *record.Entry) bool {
-	runsLonger := e.LastTransaction > old.LastTransaction+2*record.AgeSlack // cluster time was behind at the first report, and has jumped since
+	// The same transaction can get a much later time, if cluster time was behind at the first report and has jumped forward since.
+	runsLonger := e.LastTransaction > old.LastTransaction+2*record.AgeSlack
 	if by.IsOfPair() {
 		runsLonger = e.LastTransaction != old.LastTransaction // see keepLaterExpiry
 	}
@@ -90,7 +92,8 @@ func (r *Rules) noteOlderVersion(by *source.Reporter, h *table.Handle, stored *t
 		return
 	}
 	owner, hasClaims := old.OwnerClaim(), r.Sources.RunningAgent(e.Source, e.Generation) != nil
-	comesBack := hasClaims && r.Sources.HasDropped(&owner, old) // a missing lease may also do that between two resyncs
+	// A missing lease may also come back in an older version while no resync is open.
+	comesBack := hasClaims && r.Sources.HasDropped(&owner, old)
 	if !by.Resync.Open && !comesBack {
 		return
 	}
@@ -106,7 +109,8 @@ func (r *Rules) noteOlderVersion(by *source.Reporter, h *table.Handle, stored *t
 	}
 	shared := by.SharedGenerationAfter(old.Generation)
 	r.Table.SetGeneration(h, shared)
-	if old.Replaced { // this report does not confirm the stored version, so the mark stays
+	// SetGeneration has cleared the mark Replaced. Set the mark again, because this report does not confirm the stored version.
+	if old.Replaced {
 		r.Table.MarkReplaced(stored.Key())
 	}
 	if hasClaims {

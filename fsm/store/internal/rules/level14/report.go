@@ -20,7 +20,7 @@ func (r *Rules) ApplyLease(by *source.Reporter, b *binding.Binding, hint table.H
 		Chain: b.Chain, LinkName: b.LinkName, Options: b.Options,
 	}
 	if e.IPv4() {
-		e.Preferred = 0 // see Option82Time
+		e.Preferred = 0 // IPv4 uses this field for another purpose: see record.Entry.Option82Time
 		by.Trust.NoteLeaseTime(e.Valid)
 	}
 	place := r.Table.HintedPlace(hint)
@@ -42,7 +42,9 @@ func (r *Rules) ApplyLease(by *source.Reporter, b *binding.Binding, hint table.H
 	}
 	stored, found := r.Table.FindAddress(&a)
 	sameClient := found && r.isSameClient(by, &stored, b.DUID, &e)
-	r.Links.Acquire(home) // keeps the link while the client's other records move; Release removes a made-up link that stays unused
+	// Hold a reference, so that the link exists while the client's other records move. If the link was derived from this lease and stays unused, Release
+	// removes the link.
+	r.Links.Acquire(home)
 	if sameClient && r.KeepsRelays(b.DUID, &e, home, &stored.Entry, record.LinkOf(stored.Place)) {
 		r.Links.Release(home)
 		return r.applyWithRelays(by, b, stored.Entry.Chain)
@@ -75,7 +77,7 @@ func (r *Rules) addIfNew(by *source.Reporter, hint table.Hint, place uint64, dui
 	return true
 }
 
-// beginLease stores a lease that is new for its client. former is the lease that has just ended to make room for it, or nil.
+// beginLease stores a lease that is new for its client. The parameter former is the lease that has just ended to make room for the new lease, or nil.
 func (r *Rules) beginLease(by *source.Reporter, place uint64, duid []byte, e *record.Entry, former *table.Stored) {
 	r.settleConflicts(e)
 	e.Change = r.Table.NextChange(place, r.Clock)
@@ -88,8 +90,8 @@ func (r *Rules) beginLease(by *source.Reporter, place uint64, duid []byte, e *re
 	r.replaceMissing(by, record.LinkOf(place), duid, e)
 }
 
-// inferStamp sets e.Stamp, which identifies the transaction, if the report has none. If e's time is close to the stored time, e gets the stored
-// stamp; otherwise it gets a new one. The stamp is needed to distinguish a renewal from a repeated report.
+// inferStamp sets e.Stamp if the report has no stamp. The stamp identifies the transaction, and so distinguishes a renewal from a repeated report. If the
+// time of e is close to storedTime, e gets storedStamp. Otherwise e gets a new stamp.
 func (r *Rules) inferStamp(e *record.Entry, storedTime binding.Time, storedStamp uint32) {
 	switch {
 	case e.Stamp != 0:
@@ -100,12 +102,13 @@ func (r *Rules) inferStamp(e *record.Entry, storedTime binding.Time, storedStamp
 	}
 }
 
-// isKeptOnlyForRelays reports whether an end is still stored only because of its relay chain. Such an end blocks no other lease.
+// isKeptOnlyForRelays reports whether the ended lease e is still stored only because its relay chain may be needed. Such an entry never prevents a new
+// lease of the address.
 func (r *Rules) isKeptOnlyForRelays(e *record.Entry) bool {
 	return e.KeptForRelays && max(record.ChangeTime(e.Change)+r.Table.History, e.Until) <= r.Clock
 }
 
-// applyWithRelays applies a reported lease as if it had come through these relays. They may decide its link.
+// applyWithRelays applies the reported lease b as if b had the given relay chain. The chain may decide which link the lease belongs to.
 func (r *Rules) applyWithRelays(by *source.Reporter, b *binding.Binding, chain []byte) rules.Outcome {
 	kept := *b
 	kept.Chain = bytes.Clone(chain)

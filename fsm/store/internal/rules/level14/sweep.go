@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 )
 
-// Sweep continues the sweep of a source. It returns how much of limit it used.
+// Sweep does the next part of a source's sweep. The parameter limit bounds the work, counted in leases. The result is the amount of work done.
 func (r *Rules) Sweep(src *source.Source, limit int, c *rules.Counts) int {
 	var swept, replaced, relabelled []record.EntryKey
 	looked := 0

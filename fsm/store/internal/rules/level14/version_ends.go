@@ -52,7 +52,7 @@ func (r *Rules) findEndOf(duid []byte, e, old *record.Entry, sameClient bool, be
 			}
 		}
 		records++
-		return !found && records < rules.LookupCost // a client may have thousands of leases
+		return !found && records < rules.LookupCost // limit the search, because a client may have thousands of leases
 	})
 	return stamp, at, found
 }
@@ -120,8 +120,8 @@ func (r *Rules) isGivenBackCopy(duid []byte, old, e *record.Entry) bool {
 	return r.hasStoredEnd(duid, e, func(end record.Packed) bool { return end.Stamp() == e.Stamp && mayBeRelease(end) })
 }
 
-// mayBeRelease reports whether a stored end may come from a release or a deletion at a server. A deleted lease can stay in the store until the
-// next client gets its address. Its end is then Reassigned, by an unknown server: see StoreInferredEnd.
+// mayBeRelease reports whether a stored end may come from a release or a deletion at a server. This includes an end with the state Reassigned and an
+// unknown server. A deleted lease gets such an end if it stays in the store until the next client gets its address (see StoreInferredEnd).
 func mayBeRelease(end record.Packed) bool {
 	return isReportedEnd(end) || end.State() == binding.Reassigned && end.Ender() == source.UnknownServer
 }

@@ -133,7 +133,8 @@ func (r *Rules) keepLaterExpiry(by *source.Reporter, old, e *record.Entry) {
 		if mayBeOlder || wasExtended {
 			extendToExpiry(e, old)
 		}
-	case e.Stamp == old.Stamp && (r.lacksAge(by, e) || r.isWrittenAgain(by, e)): // an old lease would look newer than its successor
+	case e.Stamp == old.Stamp && (r.lacksAge(by, e) || r.isWrittenAgain(by, e)):
+		// The time of e is too late. With that time, an old lease would look newer than the lease that followed it.
 		e.LastTransaction = old.LastTransaction
 	case isOlder || e.Stamp == old.Stamp && e.LastTransaction < old.LastTransaction+record.ExpiryRounding:
 		e.LastTransaction = old.LastTransaction
