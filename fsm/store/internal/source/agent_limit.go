@@ -11,7 +11,7 @@ import (
 // A source has room for a fixed number of agents. Nothing waits for an agent that is forgotten, so the leases of its server would be called
 // free. Therefore a full source refuses a new agent, unless a known one does not count.
 
-// HasRoomFor reports whether the source can take the feeder that begins a resync.
+// HasRoomFor reports whether the source's limit on agents allows the feeder to begin this resync.
 func (s *Set) HasRoomFor(src *Source, begin *ResyncBegin) bool {
 	changesName := isAgentEpoch(begin.Epoch) && len(src.Proof.formerNames(begin.Agent, begin.Host)) == 1
 	return begin.isOfCommand() || changesName || !s.needsRoom(src, begin.Agent) || len(s.spareAgents(src)) > 0
@@ -34,8 +34,8 @@ func (s *Set) makeRoomForAgent(src *Source, name string) bool {
 	return true
 }
 
-// spareAgents returns the agents that may be forgotten for a new one. These are programs that no answer waits for, and absent agents whose
-// database another agent reads. Both may get a new name with each container.
+// spareAgents returns the agents that may be forgotten to make room for a new agent. There are two kinds: feeders that no answer waits for, and absent
+// agents whose database another agent reads. Both kinds can pile up, because they may get a new name in each new container.
 func (s *Set) spareAgents(src *Source) (spare []Agent) {
 	c := &src.Proof
 	for _, a := range c.agents {
@@ -56,8 +56,8 @@ func (s *Set) IsCurrentEpoch(src *Source, epoch uint64) bool {
 	return st != nil && s.isCurrentResync(src, st)
 }
 
-// isCurrentResync reports whether st is the newest resync of a known agent. Only that resync tells who sends the agent's leases, so no limit
-// drops it.
+// isCurrentResync reports whether st is the newest resync of a known agent. Such a resync is never dropped to save room, because it is the only record of
+// which session sends the agent's leases.
 func (s *Set) isCurrentResync(src *Source, st *resync) bool {
 	if src.Proof.agent(st.Agent) == nil {
 		return false

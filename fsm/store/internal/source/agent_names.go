@@ -16,7 +16,8 @@ func (s *Set) greetAgent(src *Source, name, host string) {
 	former := c.formerNames(name, host)
 	if known := c.agent(name); host != "" && (known == nil || known.host == "") {
 		newHost := known == nil && (len(former) != 1 || former[0].Complete == 0)
-		for _, old := range c.agents { // a host without leases may be long gone
+		// The new agent may replace an agent that is named after its host. If that older agent has no leases, its host may have been removed long ago.
+		for _, old := range c.agents {
 			if old.host == "" && (newHost || !src.hasLeasesOf(old.Agent)) {
 				c.edit(old.Agent).renamed = true
 			}
@@ -25,7 +26,8 @@ func (s *Set) greetAgent(src *Source, name, host string) {
 	if len(former) == 1 {
 		s.renameAgent(src, former[0], name)
 	}
-	if host != "" && c.agent(name) == nil { // the server may have got another name: see replaceAgents
+	// A new name on a known host may mean that the server was renamed. replaceAgents decides that later.
+	if host != "" && c.agent(name) == nil {
 		for _, old := range c.agents {
 			if old.host == host {
 				c.edit(old.Agent).renamed = true
@@ -72,8 +74,8 @@ func (s *Set) renameAgent(src *Source, old Agent, name string) {
 	s.contests.removeIf(func(x contest) bool { return x.source == src.Number && x.agent == old.Agent })
 }
 
-// mayReplace notes that a new agent may be the known agent old under another name, for example in a new container. It skips a named server of a
-// pair, because greetAgent recognizes such a server by its host.
+// mayReplace marks the known agent with the name old as possibly renamed: a new agent may be the same agent, for example in a new container. An agent that
+// is named after a server of a pair is not marked, because greetAgent recognizes such an agent by its host.
 func (c *completeness) mayReplace(agent, old string) {
 	a, b := c.agent(agent), c.agent(old)
 	isNew := a != nil && a.Complete == 0
@@ -104,9 +106,9 @@ func (s *Set) replaceAgents(src *Source, r *proof.Record) {
 	}
 }
 
-// dropUnnamed forgets an agent that has no name and has never looked, as soon as a named agent looks. The unnamed agent comes from a resync below
-// format level 6, and now looks under its real name. IPv4 sources are skipped: they have no such resyncs, and their negative answers must wait for
-// every agent.
+// dropUnnamed forgets an agent that has no name and has never looked, as soon as a named agent looks. The unnamed agent comes from a resync below format
+// level 6, and is the same agent as the named one. IPv4 sources are skipped: they have no such resyncs, and their negative answers must wait for every
+// agent.
 func (s *Set) dropUnnamed(src *Source, r *proof.Record) {
 	if a := src.Proof.agent(""); a != nil && a.Complete == 0 && r.Agent != "" && src.Family != binding.IPv4 {
 		src.Proof.remove("")

@@ -15,7 +15,7 @@ import (
 const (
 	flagResyncing = 1 << iota
 	flagSweeping
-	_ // set only below format level 6
+	_ // this bit is set only in snapshots below format level 6
 	flagIPv4
 	flagRecalled
 	flagFirm

@@ -5,9 +5,10 @@ import (
 	"slices"
 )
 
-// Snapshots of old formats lack some parts. This file derives them from the rest.
+// Snapshots of old formats lack some sections. This file derives the missing data from the other sections.
 
-// InferResyncs replaces ParseResyncs below format level 6. A running resync is cancelled. A running sweep ends all that was not listed.
+// InferResyncs is called instead of ParseResyncs for a snapshot below format level 6. It cancels a running resync. A running sweep continues, and ends all
+// leases that the last resync did not list.
 func (s *Set) InferResyncs() {
 	for _, src := range s.All {
 		src.Resyncing = false
@@ -21,8 +22,8 @@ func (s *Set) InferResyncs() {
 	}
 }
 
-// InferCompleteness replaces ParseCompleteness below format level 10. It knows only the agent that made the newest resync: the other names may be
-// those of machines that are gone. An agent that still runs becomes known by its first proof.
+// InferCompleteness is called instead of ParseCompleteness for a snapshot below format level 10. For each source it records only the agent that made the
+// newest resync, because the other agents may belong to machines that are gone. Any other agent that still runs is recorded at its first look.
 func (s *Set) InferCompleteness() {
 	for _, src := range s.All {
 		c, forgotten := &src.Proof, !s.HasFamily(src) && src.Trust.Vouched == 0 && !src.Resyncing

@@ -7,12 +7,13 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
-// What format level 15 adds to the sources in a snapshot. Each source, by number, has:
+// This is the data that format level 15 adds to the sources in a snapshot. A number after a field is its size in octets. For flags, the value and the
+// meaning of each bit follow. Each source, in the order of their numbers, has:
 //
 //	agents        each, by name: apart until 8, went back at 8, memory 4, flags 1: 1 has kept a lease, 2 has listed an older one
 //	forgets   1   how many; then each: time 8, flags 1: 1 missing; agent as text
 
-// AppendServers appends the servers' part of a snapshot, in the form above. Only the rules for facts need this data.
+// AppendServers appends the data about the DHCP servers to a snapshot, in the format above. Only the rules from format level 15 on need this data.
 func (v *View) AppendServers(b []byte) []byte {
 	for i := range v.sources {
 		src := &v.sources[i]

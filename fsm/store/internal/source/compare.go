@@ -26,10 +26,12 @@ type Others struct {
 
 // comparison collects the counts for a Comparison during a sweep.
 type comparison struct {
-	agent  string
-	before binding.Time // newer bindings are not counted: they may have come during the resync, or not yet have reached the partner server
-	by     [256]tally   // by generation
-	older  tally        // the bindings of which all servers have only an older version
+	agent string
+	// Bindings that changed at or after this time are not counted. They may have arrived during the resync, or may not have reached the partner server
+	// yet.
+	before binding.Time
+	by     [256]tally // the counts for each generation
+	older  tally      // counts the bindings for which every server has only an older version than the cluster
 }
 
 type tally struct {
@@ -41,7 +43,8 @@ type tally struct {
 const OnTheWay = 5_000
 
 func (c *comparison) add(src *Source, r record.Record, e record.Packed) {
-	isLost := src.Lacks(e.Generation()) && src.resyncOf(e.Generation()).Agent == c.agent // so it is not on its way to that server
+	// A binding that this agent's server has lost is counted even if it is new, because it cannot be on its way to that server.
+	isLost := src.Lacks(e.Generation()) && src.resyncOf(e.Generation()).Agent == c.agent
 	if record.ChangeTime(e.Change()) >= c.before && !isLost {
 		return
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// Each source is known to be complete up to some time. That means that each agent began a look at that time or later, and that everything these
-// looks found is applied. This file keeps that time. Package rules uses it to end leases, and judge.go decides about negative answers.
+// Each source is known to be complete up to some time. This means that each agent began a look at that time or later, and that everything these looks
+// found is applied. This file maintains that time. Package rules uses the time to end leases. Negative answers are decided in judge.go.
 
 // The lowest 16 bits of an epoch show the kind of feeder. The values are copied from proto/ingest/v1, which this package must not import.
 func isAgentEpoch(epoch uint64) bool { return uint16(epoch) == 0xfffe }
@@ -25,15 +25,15 @@ type completeness struct {
 	resynced    bool         // whether the source has begun a resync since it was last forgotten
 	Pushed      bool         // whether a command has pushed all its leases, and no agent has come since
 	partnerGone bool         // whether an operator has said not to wait for a partner server that has no agent
-	goneSince   binding.Time // when the operator declared that
+	goneSince   binding.Time // when the operator set partnerGone
 	wentBack    bool         // whether a resync had an older version of a lease; stays set over aborted resyncs, until one ends
 	lostAt      binding.Time // when the last loss of a DHCPv6 server was found: see KeepsLostUntil
 	suspicion   suspicion
 	Overdue     OverdueLeases
 
 	awaitedSince binding.Time // see Set.Await; 0 if the source is not awaited
-	graceBegan   binding.Time // the end of the last outage after which the grace time began anew
-	watchedAt    binding.Time // see noteWatch
+	graceBegan   binding.Time // when the grace time was last restarted, which happens at the end of a long outage: see Set.Await
+	watchedAt    binding.Time // when an agent last reported that it watches this IPv6 source: see noteWatch
 }
 
 // Agent is a feeder that is expected to prove that its server's leases are complete.
@@ -49,17 +49,17 @@ type Agent struct {
 	needsResync bool
 	hadUpdates  bool // whether its server has ever worked in a pair. A backup server of Kea never does
 
-	contactLost binding.Time // its first look after its server last lost contact with a partner
-	copiedUntil binding.Time // its last Contact before that loss: its server had the partner's leases up to then
-	witnessOf   uint64       // a look at the data with this Memory ends the doubt: see callWitnesses
-	dataSince   binding.Time // since when its IPv4 resyncs have had their present Memory; 0 if unknown
-	wentBack    bool         // whether its newest resync has left older versions for its partner's to judge
-	unwrittenIn uint64       // the epoch of the session that found the lease file unwritten: see noteUnwritten
+	contactLost binding.Time // the time of the agent's first look after its server last lost contact with a partner
+	copiedUntil binding.Time // the value of Contact before that loss of contact: up to this time, the server received its partner's leases
+	witnessOf   uint64       // if this agent looks while its server has this Memory, the source's doubt may end: see witness.go
+	dataSince   binding.Time // since when the agent's IPv4 resyncs have had the same Memory; 0 if unknown
+	wentBack    bool         // whether the agent's newest resync listed older versions of leases, which the partner's resync must still judge
+	unwrittenIn uint64       // the epoch of the session that reported that the server does not write its lease file: see noteUnwritten
 
-	// From format level 15 on:
-	apartUntil     binding.Time // the last look that found the server without its partner
-	wentBackAt     binding.Time // see noteWentBack
-	memory         uint32       // of its newest finished resync
+	// The following fields are used from format level 15 on.
+	apartUntil     binding.Time // the time of the last look at which the server had no contact with its partner
+	wentBackAt     binding.Time // the begin of the last resync that showed that the server's data went back to an older state: see noteWentBack
+	memory         uint32       // the Memory of the agent's newest finished resync, shortened to 32 bits
 	hasKept        bool         // whether the open resync has listed a client that the server had before
 	hasListedOlder bool         // whether the open resync has listed older data than the server had before
 }
@@ -165,7 +165,8 @@ func (s *Set) advance(src *Source) {
 		return
 	}
 	if t != record.Never && t > c.complete {
-		if !src.Resyncing && c.complete <= src.LastResync && src.LastResync < t { // see mayHaveLeftTogether
+		// The source becomes complete past the end of its last resync. So no partner's resync needs the flag wentBack any more (see mayHaveLeftTogether).
+		if !src.Resyncing && c.complete <= src.LastResync && src.LastResync < t {
 			c.wentBack = false
 		}
 		c.complete = t
@@ -227,8 +228,10 @@ func (s *Set) recordLook(src *Source, r proof.Record) {
 	partnerIsBack := s.noteContact(src, &r)
 	s.noteCut(src, &r)
 	c.notePartnerDown(&r)
-	returns := c.agent(r.Agent) == nil && r.Runs && src.hasResyncOf(r.Agent) // it was taken for replaced, so its claims are gone
-	if s.needsRoom(src, r.Agent) {                                           // if a look made room, running agents could displace each other for ever
+	// returns is true if the agent was forgotten because another agent seemed to replace it. Its claims were removed then, so it needs a resync.
+	returns := c.agent(r.Agent) == nil && r.Runs && src.hasResyncOf(r.Agent)
+	// A look never evicts another agent from a full source. Otherwise running agents could evict each other for ever.
+	if s.needsRoom(src, r.Agent) {
 		return
 	}
 	s.makeRoomForAgent(src, r.Agent)
@@ -237,7 +240,9 @@ func (s *Set) recordLook(src *Source, r proof.Record) {
 	r.Watch, r.Unwritten = proof.NoWatch, 0
 	r.Source, r.Sole, r.Runs, r.Complete = 0, false, r.Runs || a.Runs, max(a.Complete, min(r.Complete, s.Clock))
 	if a.Partner == proof.Updated && r.Partner != proof.Updated {
-		a.contactLost = r.Complete // the look before may be long ago, as after an outage of the cluster, and the partner has the leases since
+		// Use the time of this look, and not of the previous look. The previous look may be long ago, for example after an outage of the cluster, and the
+		// partner has received the leases since then.
+		a.contactLost = r.Complete
 		a.copiedUntil = a.Contact
 	}
 	a.contactLost = max(a.contactLost, contactLost)

@@ -1,5 +1,6 @@
-// Package source keeps what is known of each DHCP server: its resyncs, its agent's looks, whether it may have lost data, and the IPv4 leases
-// that it has and the table lacks. From that it judges whether "no lease" is proven. It changes no lease, and knows no tree.
+// Package source keeps what is known about each DHCP server: its resyncs, its agent's looks, and whether it may have lost data. It also keeps the IPv4
+// leases that a server has but the lease table does not have. From this data it decides whether the answer "no lease" is proven. The package changes no
+// lease, and does not use the store's trees. It uses these terms:
 //
 //	source       a DHCP server, or several that share their leases
 //	binding      the same as a lease

@@ -12,10 +12,10 @@ import (
 type Forget struct {
 	Missing bool   // select only bindings that a DHCP server may have lost: the server once had them, but its newest resync omits them
 	Agent   string // select only bindings whose latest report came from this agent; empty means any agent
-	Keep    bool   // select no binding, and only stop waiting for Agent
+	Keep    bool   // keep all bindings; the cluster only stops waiting for Agent
 
-	// Maintenance selects no binding. The cluster stops waiting for the server of Agent, and ignores its claims, until that server returns.
-	// If Agent is empty, the cluster stops waiting for the partner server that has no agent.
+	// Maintenance keeps all bindings. The cluster stops waiting for the server of Agent, and ignores that server's claims, until the server returns. If
+	// Agent is empty, the cluster stops waiting for the partner server that has no agent.
 	Maintenance bool
 }
 
@@ -52,14 +52,15 @@ func (s *Set) Forget(src *Source, what Forget) {
 	s.forgetProofs(src, what, hadLost)
 }
 
-// pendingForget is a Forget whose sweep is under way.
+// pendingForget is an operator's Forget request whose sweep has not finished yet.
 type pendingForget struct {
 	at      binding.Time
 	missing bool
 	agent   string
 }
 
-// forgetFacts makes the sweep also remove the facts in doubt that it cannot find by their generation.
+// forgetFacts records a Forget request for the sweep. The sweep then also removes the matching facts that are in doubt. It cannot find these facts by
+// their generation, as it finds leases.
 func (s *Set) forgetFacts(src *Source, missing bool, agent string) {
 	if s.Level.Facts {
 		others := slices.DeleteFunc(slices.Clone(src.forgets), func(f pendingForget) bool { return f.missing == missing && f.agent == agent })

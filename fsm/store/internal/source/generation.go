@@ -29,13 +29,14 @@ func (s *Set) MakeRoom(src *Source, spare int) bool {
 	for gen, n := range src.LeasesByGeneration {
 		src.sweepRules[gen].merge = n > 0 && uint8(gen) != src.DefaultGeneration && src.resyncOf(uint8(gen)) == nil
 	}
-	if len(src.Proof.agents) > 1 { // a merged generation does not show which server has a lease
+	// Each agent must resync, because a merged generation does not show which server has a lease.
+	if len(src.Proof.agents) > 1 {
 		for _, a := range src.Proof.agents {
 			src.Proof.edit(a.Agent).needsResync = true
 		}
 	}
 	src.Sweeping = true
-	return src.SpareGenerations() > spare // the spare one is for SharedGeneration
+	return src.SpareGenerations() > spare // SharedGeneration may need a spare number
 }
 
 // SpareGenerations returns how many generation numbers stay free if another resync of the source begins.
@@ -100,7 +101,7 @@ func (s *Set) DropEmptyResyncs(src *Source) {
 // generations. Such a binding does not end just because one agent's resync omits it.
 const severalAgents = "\x00"
 
-// SharedGeneration returns the generation that belongs to severalAgents, and creates it if there is none.
+// SharedGeneration returns the generation for bindings that belong to no single agent (see severalAgents). It creates this generation if necessary.
 func (src *Source) SharedGeneration() uint8 {
 	for i := len(src.resyncs) - 1; i >= 0; i-- {
 		if src.resyncs[i].Agent == severalAgents {

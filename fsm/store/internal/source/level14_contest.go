@@ -12,9 +12,9 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// If two servers give one IPv4 address to different clients, the store keeps only the newer lease. The other lease is still in use, also after
-// the winner has ended. So the store remembers it as a contest, and neither its address nor its client gets a negative answer. Unlike the
-// table of disputes, contests are replicated, because answers depend on them.
+// If two servers give one IPv4 address to different clients, the store keeps only the newer lease. But the older lease is still in use, even after the
+// newer lease has ended. So the store remembers the older lease as a contest. A query for the address or the client of a contest gets no negative answer.
+// Contests are replicated, because answers depend on them. The table of disputes is not replicated.
 
 // MaxContests limits the list of contests. If it is full, a whole source or server is put in doubt instead: see dropClaims.
 const MaxContests = 4096
@@ -330,14 +330,14 @@ func (c *contests) matching(matches func(duid []byte, e *binding.Entry) bool, co
 // ContestsAreScarce reports whether half of the room for contests is in use.
 func (s *Set) ContestsAreScarce() bool { return len(s.contests.list) >= MaxContests/2 }
 
-// FormerContest is a contest as a fact.
+// FormerContest is a contest of format level 14, converted to the fact that level 15 stores for the address.
 type FormerContest struct {
 	Address record.Address
 	copies.Fact
 }
 
-// TakeContests removes all contests, and returns those that have not run out, as facts. A contest has no stamp and no lifetime, so TakeContests
-// makes both up.
+// TakeContests removes all contests. It returns the contests that have not run out, converted to facts. A contest has no stamp and no lifetime, so each
+// fact gets the stamp 1, and a lifetime that lasts until the contest would have run out.
 func (s *Set) TakeContests(servers *Servers) (all []FormerContest) {
 	for _, x := range s.contests.list {
 		if x.until <= s.Clock {

@@ -11,9 +11,11 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// A look finds only what the server has. If a DHCPv4 server lost data while no agent read it, clients may use leases that neither the server nor the
-// cluster has. The source is then in doubt for its longest lease time. If a DHCPv6 server lost data, clients may have renewed the missing leases.
-// These leases are then overdue for one lifetime. This file finds such a loss.
+// This file detects that a DHCP server has lost data. A look cannot show a loss, because it finds only what the server still has.
+//
+// If a DHCPv4 server lost data while no agent read it, clients may use leases that neither the server nor the cluster has. The source is then in doubt for
+// its longest lease time. If a DHCPv6 server lost data, clients may have renewed the missing leases. These leases are then kept as overdue for one
+// lifetime.
 
 // suspicion tells the sweep to look for evidence that the server has lost data. Evidence is a missing lease that is at least as new as every
 // lease that the resync repeated unchanged. An older lease may simply have been released.
@@ -24,7 +26,7 @@ type suspicion struct {
 	began binding.Time // the leases of resyncs that began after this time are not evidence
 	older bool         // whether a missing lease came back in an older version: see NoteFound
 
-	justLooked bool // whether the agent had looked at its server just before the resync
+	justLooked bool // whether the agent's last look was shortly before the resync
 }
 
 // newestKept is the stamp of the newest lease that a resync repeated unchanged, if there is one.
@@ -79,7 +81,7 @@ func (s *Set) mayHaveKeptCopy(src *Source, e *record.Entry) bool {
 	return isClaimed || s.mayHaveUnknownCopy(src, e)
 }
 
-// mayHaveUnknownCopy reports whether a server may have a copy of the lease e that no agent has reported.
+// mayHaveUnknownCopy reports whether a server may have a copy of the lease e, although no agent has reported that copy.
 func (s *Set) mayHaveUnknownCopy(src *Source, e *record.Entry) bool {
 	isClaimUnknown := func(a Agent) bool {
 		if a.InMaintenance() {
@@ -167,7 +169,7 @@ func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.T
 		return
 	}
 	isPartner := func(a Agent) bool {
-		isStarting := src.Proof.complete == 0 && a.Complete == 0 // only its first look tells whether its server has a partner
+		isStarting := src.Proof.complete == 0 && a.Complete == 0 // before an agent's first look, it is unknown whether its server has a partner
 		return a.Agent != st.Agent && (a.Partner != proof.None || isStarting) && !a.InMaintenance()
 	}
 	paired := slices.ContainsFunc(src.Proof.agents, isPartner)
@@ -175,7 +177,7 @@ func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.T
 	ageUnknown := !end.Dated && !found.repeated && (found.missing || !found.anyBefore) // and nothing links the list to the time before
 	switch {
 	case paired && !found.missing && !wentBack: // all that is old may have come from the partner, like the very first leases of a pair
-	case t.recalled && !found.anyBefore && !wentBack: // it has never had a lease
+	case t.recalled && !found.anyBefore && !wentBack: // the server has never had a lease, so it cannot have lost any
 	case wentBack, startedAnew, ageUnknown:
 		t.LostUntil = until
 		src.dismissWitnesses()
@@ -222,7 +224,8 @@ func (src *Source) compareWithEarlier(st *resync, judged binding.Time) (found ea
 // Memory, because then lost leases look the same as released ones.
 func (s *Set) wasWatched(src *Source, st *resync, since binding.Time) bool {
 	for _, a := range src.Proof.agents {
-		partner := !a.InMaintenance() && (a.informed() || a.Partner == proof.Apart) // a server that restarts is apart until it has synchronized
+		// Apart is accepted too, because a server that restarts has this state until it has synchronized with its partner.
+		partner := !a.InMaintenance() && (a.informed() || a.Partner == proof.Apart)
 		looking := a.Complete.Add(VouchFor) > st.began || a.Polls
 		watchedByPartner := a.Agent != st.Agent && partner && looking && !src.hasLostToo(st, &a)
 		if watchedByPartner || a.Agent == st.Agent && a.returning() {
@@ -289,10 +292,12 @@ func (s *Set) NoteKept(src *Source, rec record.Record, e record.Packed) {
 	if x.until == 0 || !src.Lacks(e.Generation()) || e.Expiry() <= s.Clock {
 		return
 	}
-	if src.Trust.LostUntil > s.Clock && x.began == record.Never && src.isEarlierLossOfPartner(rec, e, s.Clock) { // that loss has its doubt
+	// The lease went missing in an earlier loss at the partner server, and the source is already in doubt for that loss.
+	if src.Trust.LostUntil > s.Clock && x.began == record.Never && src.isEarlierLossOfPartner(rec, e, s.Clock) {
 		return
 	}
-	if s.Level.ChangedPools && s.isOutsidePools(src, e) { // dhcpd drops such a lease when its range has changed
+	// A missing lease outside the pools is no evidence of a loss: dhcpd drops such a lease when its range has changed.
+	if s.Level.ChangedPools && s.isOutsidePools(src, e) {
 		return
 	}
 	// A clock that was behind has made the lease look younger, and has been corrected. Without an agent, that could have cost unread leases too.

@@ -7,8 +7,8 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// A server stops counting only when an operator says so: for maintenance, or for good. Nothing then waits for its agent, and it has no claims.
-// Any sign of life ends the maintenance: a resync or a lease from its agent, or new contact with its partner.
+// Only an operator can take a server out of service, for maintenance or permanently. The cluster then does not wait for the server's agent, and ignores
+// the server's claims. Any sign of life ends the maintenance: a resync or a lease from the agent, or new contact with the partner server.
 
 // InMaintenance reports whether an operator has said that the agent's server does not count.
 func (a *Agent) InMaintenance() bool { return a.maintenance != 0 }
@@ -105,8 +105,9 @@ func (s *Set) noteContact(src *Source, r *proof.Record) bool {
 	c := &src.Proof
 	regains := c.regainsContact(r.Agent, r.Partner)
 	certain := *r
-	// Cluster time may run 10 % fast. Then the time of an old contact seems later in each report.
-	certain.Contact -= max(s.Clock-r.Contact-MarkAfter, 0) / 10 // a new one counts in full, or a quick return would be missed
+	// Cluster time may run 10 % fast, so the same old contact can seem later in each report. To correct this, move the contact back by 10 % of its age.
+	// The first MarkAfter of the age is not corrected, because a server that returns quickly would otherwise be missed.
+	certain.Contact -= max(s.Clock-r.Contact-MarkAfter, 0) / 10
 	for _, a := range c.agents {
 		mayHideNewer := len(c.agents) > 2 && s.Clock >= a.maintenance.Add(VouchFor) // a server with several partners reports its oldest contact
 		isFromBefore := r.Contact != 0 && r.Contact < a.maintenance && !mayHideNewer

@@ -13,9 +13,9 @@ import (
 
 // This file says whether a source may have renewed a lease without the cluster's knowledge. Package rules keeps such a lease as overdue.
 
-// The limits of the grace time.
+// The limits of the grace time, which is how long an overdue lease is kept.
 const (
-	MaxGrace     = 365 * 24 * time.Hour // the longest limited one
+	MaxGrace     = 365 * 24 * time.Hour // the longest finite grace time
 	EndlessGrace = 100 * MaxGrace       // means no limit; this is the default
 	formerGrace  = 24 * time.Hour       // the default below format level 15
 )
@@ -126,7 +126,6 @@ func (src *Source) AwaitProofPast(expiry binding.Time) bool {
 }
 
 // SetGrace sets how long an overdue lease is kept.
-// See store.Store.SetGrace for details.
 func (s *Set) SetGrace(grace time.Duration) {
 	s.Grace = binding.Time(grace.Milliseconds())
 	for _, src := range s.All { // the walk applies a shorter time to the leases that are overdue already
@@ -134,7 +133,7 @@ func (s *Set) SetGrace(grace time.Duration) {
 	}
 }
 
-// LiftGrace makes the grace time endless if it still has the former default value. Any other value is an operator's choice, and stays.
+// LiftGrace makes the grace time endless if it has the default value of format level 14. Any other value is an operator's choice, and stays.
 func (s *Set) LiftGrace() {
 	if s.Grace == binding.Time(formerGrace.Milliseconds()) {
 		s.SetGrace(EndlessGrace)
@@ -175,7 +174,8 @@ func (v *View) GraceUntil(p record.Packed, e *binding.Entry) binding.Time {
 	}
 	if lost := v.sources[e.Source-1].KeepsLostUntil(p.Generation(), e.LastTransaction, e.Valid); ends && lost > expiry {
 		graceEnd := max(expiry, v.sources[e.Source-1].Proof.graceBegan) + v.Grace
-		if v.waiting[e.Source-1].until < min(lost, v.Clock-MarkAfter) { // no agent shows whether it was renewed since
+		// No recent look shows whether the client has renewed the lease since the loss. So the lease stays for the whole grace time.
+		if v.waiting[e.Source-1].until < min(lost, v.Clock-MarkAfter) {
 			return graceEnd
 		}
 		return min(lost, graceEnd)

@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// AppendPools appends the IPv4 pools of all sources: see proof.Judge.
+// AppendPools appends the IPv4 pools of all sources to dst. The appended pools are sorted by address, and do not overlap. It implements proof.Judge.
 func (v *View) AppendPools(dst []binding.Pool) []binding.Pool {
 	from := len(dst)
 	for id := range v.Links.All() {
@@ -21,14 +21,14 @@ func (v *View) AppendPools(dst []binding.Pool) []binding.Pool {
 	})
 	out := dst[:from]
 	for _, p := range dst[from:] {
-		if len(out) == from || !out[len(out)-1].Prefix.Overlaps(p.Prefix) { // else it lies within the one before
+		if len(out) == from || !out[len(out)-1].Prefix.Overlaps(p.Prefix) { // skip a pool that lies within the previous pool
 			out = append(out, p)
 		}
 	}
 	return out
 }
 
-// appendWithin appends those parts of a link's pools that lie in its prefixes.
+// appendWithin appends to dst the parts of a link's pools that lie within the link's prefixes.
 func appendWithin(dst []binding.Pool, id binding.LinkID, pools, prefixes []netip.Prefix) []binding.Pool {
 	for _, pool := range pools {
 		for _, p := range prefixes {

@@ -13,9 +13,9 @@ import (
 type Reporter struct {
 	*Source
 	Resync       *resync // the session's newest resync; nil if it has made none
-	Generation   uint8   // the generation that its reports get
-	Session      uint32  // the session in 32 bits, for ends to store
-	awaitsResync bool    // whether it has made no resync yet, although the source's agents make them
+	Generation   uint8   // the generation that is stored in the leases that the session reports
+	Session      uint32  // the session's epoch, shortened to 32 bits; it is stored in the leases that the session ends
+	awaitsResync bool    // whether the session has made no resync yet, although the agents of this source make resyncs
 	clock        binding.Time
 }
 
@@ -83,7 +83,8 @@ func (by *Reporter) Overrides(old *record.Entry) bool {
 	return by.Resync != nil && by.Resync.All && by.Resync.beganAfter(old)
 }
 
-// OverridesFact is Overrides for a fact. The reporter must be sending a complete list.
+// OverridesFact reports whether the reporter's complete list (All) began after the fact x was reported. Call it only if the reporter is sending such a
+// list.
 func (by *Reporter) OverridesFact(x *copies.Fact) bool {
 	if x.IsListed {
 		return by.Resync.beganAfter(&record.Entry{Generation: x.Generation})
@@ -91,7 +92,7 @@ func (by *Reporter) OverridesFact(x *copies.Fact) bool {
 	return x.Seen <= by.Resync.began
 }
 
-// WatchesRepeats reports whether NoteRepeated has anything to do.
+// WatchesRepeats reports whether the caller must call NoteRepeated for repeated leases. If the result is false, NoteRepeated would do nothing.
 func (by *Reporter) WatchesRepeats() bool {
 	return by.Trust.LostUntil != 0 || (by.Resync != nil && by.Resync.repeated != nil)
 }
@@ -122,7 +123,7 @@ func (by *Reporter) NoteRepeated(old *record.Entry, e *record.Entry) {
 		p.wentBack, by.Proof.wentBack = true, by.Proof.wentBack || by.hasReported(old)
 	case d < 0:
 		p.wentBack = true
-		if old.IsInherited() { // only its partner has had the newer version
+		if old.IsInherited() { // only the partner had the newer version, so this server's data did not go back
 			return
 		}
 		if of := by.resyncOf(old.Generation); len(by.Proof.agents) > 0 && of != nil && !of.isOfOtherAgent(by.Resync.Agent) {
@@ -138,7 +139,8 @@ func (by *Reporter) NoteRepeated(old *record.Entry, e *record.Entry) {
 			}
 		}
 		if old.Valid != binding.Infinity {
-			first := &by.Resync.repeated[by.Generation].firstExpiry // the old generation becomes empty, and a partner's resync may reset it
+			// Store the expiry under the new generation. The old generation becomes empty, and a partner's resync may then reset its data.
+			first := &by.Resync.repeated[by.Generation].firstExpiry
 			*first = earlierStamp(*first, old.Stamp+old.Valid)
 		}
 		stamp := old.Stamp

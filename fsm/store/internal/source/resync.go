@@ -17,8 +17,8 @@ type ResyncBegin struct {
 	All    bool   // whether the resync lists all leases of the source; then unlisted leases end, even if another agent sent them
 	Once   bool   // whether the resync comes from a command that runs once, so no running agent is expected
 	IPv4   bool   // whether the source is known to be a DHCPv4 server, even if the resync has no leases
-	Copy   bool   // whether the server goes on granting leases after a command has sent this list
-	Host   string // name of the agent's host, if Agent is the name of its server
+	Copy   bool   // whether a command sends this list while the server continues to grant leases
+	Host   string // the name of the agent's host; set only if Agent is the name of the DHCP server
 }
 
 func (b *ResyncBegin) isOfCommand() bool { return b.Once || isCommandEpoch(b.Epoch) }
@@ -49,7 +49,7 @@ type repeats struct {
 	wentBack      bool   // the resync had an older version of a known lease: so the server may also have lost other leases of that time
 	existedBefore bool   // whether the generation had bindings when the resync began
 	stamp         uint32 // seconds modulo 2^32
-	firstExpiry   uint32 // the earliest expiry of those that it repeated unchanged, like a stamp; 0: none
+	firstExpiry   uint32 // the earliest expiry of the leases that the resync repeated unchanged, in the same unit as stamp; 0 if there is none
 }
 
 // covers reports whether the resync proves that an omitted lease with this stamp has ended: the server certainly had the lease, and has
@@ -208,8 +208,8 @@ func (s *Set) OpenResync(src *Source, begin ResyncBegin, lastChange uint64) {
 		seen[gen].existedBefore = n > 0
 	}
 	untouched := map[uint64]bool{}
-	// If each resync renewed all sessions, n servers would need n*n/2 generations.
-	for i := range src.resyncs { // the newest resync of a session decides
+	// Only the sessions whose leases this resync may end get a new generation. If all sessions got one, n servers would need n*n/2 generations.
+	for i := range src.resyncs { // a session's newest resync comes last, and so decides
 		untouched[src.resyncs[i].Epoch] = !begin.mayEndLeasesOf(&src.resyncs[i])
 	}
 	untouched[begin.Epoch] = true

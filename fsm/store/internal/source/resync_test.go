@@ -202,7 +202,7 @@ func TestStrangersUnderOneName(t *testing.T) {
 	if got := fmt.Sprint(s.Comparisons("kea")); got != "[{a 0 0 [{b 2}]} {b 0 0 [{a 2}]}]" {
 		t.Errorf("comparisons %s", got)
 	}
-	s.Say(b.Epoch, [2]int{1, 300}) // b has an old lease of the address, from before
+	s.Say(b.Epoch, [2]int{1, 300}) // the agent b reports an older lease of the same address
 	s.Say(b.Epoch, [2]int{2, 700})
 	if got := s.List(b, [2]int{2, 700}); got != "[1 2]" {
 		t.Errorf("%s are there", got)
@@ -350,7 +350,7 @@ func TestAgentThatDiedWithinAStatement(t *testing.T) {
 		{func() { begin(1, "a") }, true},
 		{func() { begin(2, "b") }, true},
 		{func() { begin(3, "a") }, true},
-		{func() { s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 3, store.StatementEnd{}) }, true}, // b's
+		{func() { s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 3, store.StatementEnd{}) }, true}, // the resync of b is still open
 		{func() { s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 2, store.StatementEnd{}) }, false},
 		{func() { begin(2, "b") }, true},
 		{func() { s.EndStatement(storetest.Context(s.Store).Index, s.Clock, "kea", 2, store.StatementEnd{}) }, false},

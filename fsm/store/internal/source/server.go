@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// This file tells package copies what is known of each server, and what a resync has shown of the leases of a generation.
+// This file prepares the input for package copies: what is known about each server, and what resyncs have shown about the leases of each generation.
 
 // sourceList is a Set or a View.
 type sourceList interface {
@@ -32,10 +32,10 @@ func (v *View) find(number uint16) *Source {
 	return v.At(number)
 }
 
-// Servers is a cache with one description of each server. Its results are valid until Reset.
+// Servers caches one description of each DHCP server. The results of its methods are valid until Reset is called.
 type Servers struct {
 	sources sourceList
-	known   []*copies.Server // the elements beyond the slice's length are for reuse
+	known   []*copies.Server // Named reuses the elements between the slice's length and its capacity
 	origins []Origin
 }
 
@@ -43,23 +43,24 @@ type Servers struct {
 type Origin struct {
 	Server *copies.Server
 	copies.Origin
-	IsLost   bool // a later resync lacks these leases, and the server may have lost them
-	IsUnseen bool // like IsLost, but nothing says that the server's data went back
+	IsLost   bool // a later resync did not list these leases, and the server may have lost them
+	IsUnseen bool // IsLost is true, but there is no sign that the server's data went back to an older state
 }
 
-// Servers returns the servers of the sources. Call Reset after each change of a source.
+// Servers returns an empty cache for the servers of all sources. Call its Reset method after each change of a source.
 func (s *Set) Servers() Servers { return Servers{sources: s} }
 
-// Servers returns the servers of the view.
+// Servers returns an empty cache for the servers of the view's sources.
 func (v *View) Servers() Servers { return Servers{sources: v} }
 
 // Reset forgets all descriptions.
 func (c *Servers) Reset() { c.known, c.origins = c.known[:0], c.origins[:0] }
 
-// ForgetOrigins must be called after a generation has got a new meaning.
+// ForgetOrigins clears the cached results of the method Of. Call it after the meaning of a generation number has changed.
 func (c *Servers) ForgetOrigins() { c.origins = c.origins[:0] }
 
-// Named returns the server of an agent; nil if there is no such source. All commands and unknown feeders of a source count as one server.
+// Named returns the server of the given agent, in the source with the given number. It returns nil if there is no such source. All commands and unknown
+// feeders of a source are treated as one server.
 func (c *Servers) Named(number uint16, agent []byte) *copies.Server {
 	for _, s := range c.known {
 		if s.Source == number && s.Agent == string(agent) {
@@ -102,7 +103,7 @@ func (src *Source) describeAgent(s *copies.Server, a *Agent) {
 	if a.hadUpdates {
 		s.AloneFrom, s.AloneTo = a.contactLost, a.apartUntil
 	}
-	if s.Looked == 0 { // its partner has no agent
+	if s.Looked == 0 { // provenFor returns 0 if the server is cut off from a partner that has no agent
 		s.Looked = a.Complete
 	}
 	s.IsOnlyWitness = len(src.Proof.agents) == 1 && !src.Proof.partnerGone
@@ -115,7 +116,7 @@ func (src *Source) describeAgent(s *copies.Server, a *Agent) {
 	}
 }
 
-// Of returns the origin of the leases of a generation.
+// Of returns the origin of the leases that have the generation gen, in the source with the given number.
 func (c *Servers) Of(number uint16, gen uint8) Origin {
 	for i := range c.origins {
 		if o := &c.origins[i]; o.Generation == gen && o.Server.Source == number {
@@ -135,17 +136,18 @@ func (c *Servers) Of(number uint16, gen uint8) Origin {
 // memory returns the Memory of a resync in 32 bits. If the resync has no Memory, the epoch of its session is used.
 func (x *resync) memory() uint32 { return sessionOf(cmp.Or(x.Memory, x.Epoch)) }
 
-// Reporter describes the session "by" for package copies.
+// Reporter describes the reporting session in the form that package copies needs.
 func (c *Servers) Reporter(by *Reporter) copies.Reporter {
 	o := c.Of(by.Number, by.Generation)
 	r := copies.Reporter{Server: o.Server, Origin: o.Origin, IsListing: by.IsStillListing()}
-	if r.Session = by.Session; by.awaitsResync { // the session's server and data are not known yet
+	// Before a session's first resync, its server and its Memory are unknown. So the session's number is used as the Memory.
+	if r.Session = by.Session; by.awaitsResync {
 		r.Memory = by.Session
 	}
 	return r
 }
 
-// NewestOrigin returns the origin of what the agent reports at present; ok is false if it has made no resync.
+// NewestOrigin returns the origin of the leases that the agent of the server s reports at present. ok is false if the agent has made no resync.
 func (c *Servers) NewestOrigin(s *copies.Server) (o copies.Origin, ok bool) {
 	var newest *resync
 	src := c.sources.find(s.Source)
@@ -160,7 +162,8 @@ func (c *Servers) NewestOrigin(s *copies.Server) (o copies.Origin, ok bool) {
 	return c.Of(s.Source, newest.gen).Origin, true
 }
 
-// NoteSigns records what a listed lease has shown of its server's data.
+// NoteSigns records whether a lease in the agent's resync shows that the server has kept its data, or that the data went back to an older state.
+// noteWentBack evaluates these signs at the end of the resync.
 func (by *Reporter) NoteSigns(agent string, signs copies.Signs) {
 	a, isOlder := by.Proof.agent(agent), signs.Older || signs.Undone
 	if a != nil && ((signs.Kept && !a.hasKept) || (isOlder && !a.hasListedOlder)) {
@@ -169,8 +172,8 @@ func (by *Reporter) NoteSigns(agent string, signs copies.Signs) {
 	}
 }
 
-// noteWentBack decides, at the end of the resync st, whether the server's data went back. If the data did not go back, a lease that disappeared
-// while the agent was away was most likely released. Call noteWentBack after setSweepRules.
+// noteWentBack decides, at the end of the resync st, whether the server's data went back to an older state. If the data did not go back, a lease that
+// disappeared while the agent was not running was most likely released. Call noteWentBack after setSweepRules.
 func (s *Set) noteWentBack(src *Source, st *resync, end ResyncEnd) {
 	if src.Proof.agent(st.Agent) == nil {
 		return
@@ -186,8 +189,8 @@ func (s *Set) noteWentBack(src *Source, st *resync, end ResyncEnd) {
 	a.memory, a.hasKept, a.hasListedOlder = st.memory(), false, false
 }
 
-// NoteUndoneLease checks whether the IPv4 lease e shows a restore. The sign is that a restarted agent lists e, although it has reported the end of e
-// before. isAtPartner says that another server has kept a copy.
+// NoteUndoneLease checks whether the IPv4 lease e shows that the server was restored from a backup. The sign is that a restarted agent lists e, although
+// the agent has reported the end of e before. isAtPartner is true if another server still has a copy of e.
 func (s *Set) NoteUndoneLease(by *Reporter, e *record.Entry, isAtPartner bool) {
 	st := by.Resync
 	if e.IPv4() && st != nil && st.Open && by.hasRestarted(st) && e.Expiry() > s.Clock && !isAtPartner && !s.mayHaveUnknownCopy(by.Source, e) {
@@ -195,7 +198,8 @@ func (s *Set) NoteUndoneLease(by *Reporter, e *record.Entry, isAtPartner bool) {
 	}
 }
 
-// DoubtUntil puts an IPv4 source in doubt until the given time, but at most for a day. The store had no room for a lease that runs so long.
+// DoubtUntil puts an IPv4 source in doubt until the given time, but at most for a day. Call it when the store has no room for a lease, and pass that
+// lease's expiry.
 func (s *Set) DoubtUntil(src *Source, until binding.Time) {
 	src.Trust.LostUntil = max(src.Trust.LostUntil, min(until, s.Clock+record.KeepEarlyEndFor))
 	s.makeDoubtFirm(src)

@@ -54,7 +54,7 @@ type Source struct {
 	Sweeping   bool
 	Swept      record.EntryKey // how far the sweep has come
 	sweepRules *[256]sweepRule // what the sweep does, by generation; nil: it ends all but the default generation
-	forgets    []pendingForget // what the sweep does with facts that have no generation. Replaced, never changed
+	forgets    []pendingForget // the Forget requests that the sweep applies to facts without a generation; never modify this slice in place
 
 	// For operators, and in no snapshot.
 	Passed      Passed

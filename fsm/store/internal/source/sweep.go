@@ -123,20 +123,22 @@ func (src *Source) Relabels(r record.Record, e record.Packed) bool {
 	return e.Source() == src.Number && src.sweepRules[e.Generation()].merge
 }
 
-// Merges reports whether the sweep under way moves the leases of a generation to the shared one.
+// Merges reports whether the running sweep moves the leases of the generation gen to the shared generation (see SharedGeneration).
 func (src *Source) Merges(gen uint8) bool { return src.sweepRules != nil && src.sweepRules[gen].merge }
 
-// Removes reports whether the running sweep removes the fact x of this source. An operator or a complete list can demand that.
+// Removes reports whether the running sweep removes the fact x of this source. The reason for a removal is an operator's Forget request, or a resync that
+// lists all leases of the source.
 func (src *Source) Removes(x *copies.Fact) bool {
 	if x.IsListed && src.IsForgotten(x.Generation) {
 		return true
 	}
-	if x.Use == copies.Gone && !x.Held { // this fact only serves to end other copies
+	if x.Use == copies.Gone && !x.Held { // keep this fact: its only purpose is to end other servers' copies of the lease
 		return false
 	}
-	isInDoubt := !x.Held || (x.Conflict != 0 && !x.Server.Runs) // no report will settle this fact
+	isInDoubt := !x.Held || (x.Conflict != 0 && !x.Server.Runs) // no future report will show whether this lease is still in use
 	return slices.ContainsFunc(src.forgets, func(f pendingForget) bool {
-		isOfAgent := f.agent == "" || f.agent == x.Server.Agent || (x.Server.Agent == "" && src.Proof.agent(f.agent) == nil) // or that agent is forgotten
+		// The fact of an agent that the source has already forgotten has no agent name. It matches a request for any unknown agent.
+		isOfAgent := f.agent == "" || f.agent == x.Server.Agent || (x.Server.Agent == "" && src.Proof.agent(f.agent) == nil)
 		return x.Seen <= f.at && isOfAgent && (isInDoubt || (!f.missing && !x.IsListed))
 	})
 }

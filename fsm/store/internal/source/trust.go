@@ -9,17 +9,22 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
-// VouchFor is how long a look of an agent counts as recent.
+// VouchFor is how long an agent's look is treated as recent.
 const VouchFor = 5 * time.Second
 
-// trust holds the facts that decide whether the cluster has all leases of an IPv4 source.
+// trust holds the data from which the store decides whether the cluster has all leases of an IPv4 source.
 type trust struct {
-	Vouched   binding.Time // VouchFor after the last proof, or 0 without a proof. Never, if a command made the resync and no agent is expected
-	LostUntil binding.Time // until when leases may be valid that the server has lost, and the cluster never had
-	firmUntil binding.Time // the part of LostUntil that restored data does not end
-	lossFound binding.Time // during a doubt: when the resync began that has raised it
+	// Vouched is the time of the last proof plus VouchFor, or 0 if there was no proof. It is record.Never if a command made the resync and no agent is
+	// expected.
+	Vouched binding.Time
+	// LostUntil is the end of the doubt after a loss. Until then, clients may use leases that the server has lost and that the cluster never received.
+	LostUntil binding.Time
+	firmUntil binding.Time // the doubt lasts at least until this time, even if the server's data is restored
+	lossFound binding.Time // when the resync began that caused the present doubt
 	longest   uint32       // the longest finite lease time that the source has reported, in seconds
-	recalled  bool         // whether the newest resync repeated a lease that was reported while the leader vouched, or there never was one
+	// recalled is true if the newest resync repeated a lease that last changed before the time Vouched. It is also true if the source has never reported a
+	// lease.
+	recalled bool
 }
 
 func (t *trust) endDoubt() { t.LostUntil, t.firmUntil = 0, 0 }
@@ -44,12 +49,12 @@ func (s *Set) Vouch(numbers []uint16) {
 	}
 }
 
-// trustIndex finds the sources of a view by name. It also lists the IPv4 sources without links, to which any address may belong. It is built
-// at its first use.
+// trustIndex finds the sources of a view by name. It also lists the IPv4 sources without links, because any address may belong to such a source. The index
+// is built at its first use.
 type trustIndex struct {
 	once         sync.Once
-	byName       map[string]*Source // of both families
-	withoutLinks []*Source          // IPv4 sources without links that may have more leases
+	byName       map[string]*Source // all sources, IPv4 and IPv6
+	withoutLinks []*Source          // the IPv4 sources that define no links, and may have leases that the cluster does not have
 	anyResynced  bool
 }
 

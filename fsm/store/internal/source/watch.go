@@ -9,13 +9,14 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// DHCPv6 says "no lease" only while an agent watches each source that may have the lease. One agent of a source is enough. A watch lasts
-// VouchFor, so that an agent's restart does not break it. This holds from format level 15 on.
+// From format level 15 on, a DHCPv6 query gets the answer "no lease" only while each source that may have the lease is watched. A source is watched while
+// at least one of its agents follows its server. The watch continues for VouchFor after the agent's last message, so that a restart of the agent does not
+// interrupt the watch.
 
-// watchedUntil returns when the watch of the source ends, unless an agent goes on.
+// watchedUntil returns when the source stops being watched, if no agent reports again before then.
 func (c *completeness) watchedUntil() binding.Time { return c.watchedAt.Add(VouchFor) }
 
-// BeginWatches counts each IPv6 source that expects an agent as watched now. So the agents have time to send their first message.
+// BeginWatches marks each IPv6 source that expects an agent as watched at the present time. This gives the agents time to send their first message.
 func (s *Set) BeginWatches() {
 	for _, src := range s.All {
 		if src.Family != binding.IPv4 && src.Proof.expected() {
@@ -24,8 +25,8 @@ func (s *Set) BeginWatches() {
 	}
 }
 
-// noteWatch records what an agent does now. An agent that is still sending all its leases can continue a watch, but cannot begin one. It has not yet
-// shown that no lease is missing.
+// noteWatch records whether an agent watches its server at present. An agent that is still sending all its leases can continue a watch. It cannot begin a
+// watch, because it has not yet shown that the cluster has all leases.
 func (s *Set) noteWatch(src *Source, agent string, w proof.Watch) {
 	c := &src.Proof
 	a := c.agent(agent)
@@ -36,7 +37,8 @@ func (s *Set) noteWatch(src *Source, agent string, w proof.Watch) {
 	}
 }
 
-// noteUnwritten remembers that an agent's server does not write its lease file, until a proof says otherwise.
+// noteUnwritten records that an agent's server does not write its lease file. It clears this record when a later look finds that the server writes the
+// file.
 func (s *Set) noteUnwritten(src *Source, r *proof.Record) {
 	a := src.Proof.agent(r.Agent)
 	if !s.Level.Watches || a == nil {
@@ -49,8 +51,8 @@ func (s *Set) noteUnwritten(src *Source, r *proof.Record) {
 	}
 }
 
-// takeUnwritten reports whether the agent of st has restarted while its server did not write its lease file. The server may have stopped unseen
-// meanwhile, and lost the leases that it had only in memory.
+// takeUnwritten reports whether the agent of the resync st has restarted while its server did not write its lease file. If so, it clears the record of
+// noteUnwritten. While the agent was down, the server may have stopped too, and lost the leases that it had only in memory.
 func (src *Source) takeUnwritten(st *resync) bool {
 	a := src.Proof.agent(st.Agent)
 	if a == nil || a.unwrittenIn == 0 || a.unwrittenIn == st.Epoch || st.isOfCommand() {
@@ -60,14 +62,14 @@ func (src *Source) takeUnwritten(st *resync) bool {
 	return true
 }
 
-// watch is an IPv6 source that expects an agent.
+// watch says until when an IPv6 source is watched. Only a source that expects an agent has a watch.
 type watch struct {
 	source   string
 	until    binding.Time
 	hasLinks bool
 }
 
-// listWatches fills v.watches, the earliest end first.
+// listWatches fills v.watches, and sorts it so that the watch that ends earliest comes first.
 func (s *Set) listWatches(v *View) {
 	for i := range v.sources {
 		if src := &v.sources[i]; s.Level.Watches && src.Family != binding.IPv4 && src.Proof.expected() {
@@ -77,7 +79,7 @@ func (s *Set) listWatches(v *View) {
 	slices.SortStableFunc(v.watches, func(a, b watch) int { return cmp.Compare(a.until, b.until) })
 }
 
-// IsWatched reports whether an agent watches each IPv6 source that expects one.
+// IsWatched reports whether all IPv6 sources are watched by an agent. Sources that expect no agent are ignored.
 func (v *View) IsWatched(now binding.Time) bool {
 	return len(v.watches) == 0 || now < v.watches[0].until
 }
@@ -98,7 +100,8 @@ func (v *View) Unwatched(links []binding.LinkID, now binding.Time) string {
 	return ""
 }
 
-// mayServe reports whether the source defines the link. A source that defines no links may serve each link that no other source defines.
+// mayServe reports whether the source of w may have leases on the link. This is true if the source defines the link. If the source defines no links at
+// all, it is true for each link that no other source defines.
 func (v *View) mayServe(w watch, id binding.LinkID) bool {
 	labels := v.Links.Labels(id)
 	if !w.hasLinks {
