@@ -16,7 +16,7 @@ type fataler interface {
 	Fatalf(format string, args ...any)
 }
 
-// Site is a store that several sources feed.
+// Site is a test store that receives leases from several sources.
 type Site struct {
 	*store.Store
 	t   fataler
