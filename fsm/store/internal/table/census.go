@@ -8,26 +8,26 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
-// census counts the bindings on each link by their relay's link-address. A query uses it to find the links of a link-address. For queries
-// about the past, it also counts ended bindings.
+// census counts the bindings on each link by their relay's link-address. A query uses the census to find the links of a link-address. Ended bindings are
+// counted too, for queries about the past.
 //
-// Only the writer uses the counts. For views, each pair of a link-address and a link is also stored in the tree of places, as a record without
-// entries: see spot.key.
+// Only the goroutine that writes the table uses the counts. Views read the tree Table.places instead. That tree has a record without entries for each pair
+// of a link-address and a link (see spot.key).
 type census struct {
 	spots   map[spot]uint32
 	changes uint64 // counts the changes of the set of links that a link-address has bindings on
 }
 
-// spot is a link-address that has bindings on a link.
+// spot is a pair of a relay's link-address and a link. The census counts the bindings of each spot.
 type spot struct {
 	octets [16]byte
 	link   binding.LinkID
-	ended  bool // it counts ends instead, for queries about the past
+	ended  bool // whether the spot counts ended bindings instead of active ones; queries about the past need these
 }
 
 func newCensus() census { return census{spots: map[spot]uint32{}} }
 
-// spotOf returns false for a binding without a link-address.
+// spotOf returns the spot in which the binding e is counted. It returns false if e has no link-address.
 func spotOf(link binding.LinkID, e *record.Entry) (spot, bool) {
 	a, ok := binding.Chain(e.Chain).LinkAddress()
 	return spot{octets: a.As16(), link: link, ended: e.Ended()}, ok
@@ -46,7 +46,7 @@ func (p *spot) key() (place uint64, duid [spotOctets]byte) {
 	return binary.BigEndian.Uint64(p.octets[:]), duid
 }
 
-// enter counts one more binding, or end, on a link.
+// enter adds the binding e, active or ended, to the census of a link.
 func (c *census) enter(places *btree.Tree, link binding.LinkID, e *record.Entry) {
 	if p, ok := spotOf(link, e); ok {
 		if c.spots[p]++; c.spots[p] == 1 {
@@ -65,8 +65,8 @@ func (c *census) leave(places *btree.Tree, link binding.LinkID, e *record.Entry)
 	}
 }
 
-// note increments c.changes when a spot is added or removed. It does so only for active leases, because other spots do not
-// affect which links a link-address selects.
+// note is called when the spot s is added or removed. It increments c.changes only if s counts active leases. Spots of ended leases do not affect which
+// links a link-address selects.
 func (c *census) note(s *spot) {
 	if !s.ended {
 		c.changes++

@@ -10,19 +10,20 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
-// While all servers agree, the facts of an address can be rebuilt from its active lease and that lease's claims. The facts of any other address are
-// kept here, as octets. There is one tree for each copies.Concern, so that readers find the few addresses that matter to them.
+// This file stores facts, which say what each server has reported about an address (see package copies). If all servers agree about an address, its facts
+// are not stored: they can be rebuilt from the active lease and that lease's claims. The facts of other addresses are stored as octets. There is one tree
+// for each copies.Concern, so that a reader can quickly find the few addresses that it needs.
 //
-// A tree can hold only records. So the facts are stored as the options of one entry. That entry also carries the address, and the time at which the
-// facts are due.
+// A tree can hold only records. So the facts are stored as the options of one entry. That entry also carries the address, and the time at which the facts
+// are due.
 
-// FactsKey is the position of an address's facts. A walk begins at the zero value.
+// FactsKey is the key under which the facts of an address are stored. To walk over all facts, begin with the zero value.
 type FactsKey struct {
 	Concern copies.Concern
 	Address record.Address
 }
 
-// treeKey returns the place and the DUID of the record. They sort by address.
+// treeKey encodes an address as the place and the DUID that form the key of a record. These keys sort by address.
 func treeKey(a *record.Address) (place uint64, duid [10]byte) {
 	copy(duid[:], a.Octets[8:])
 	if duid[8] = a.Bits; a.Delegated {
@@ -36,7 +37,8 @@ func unpackFacts(r record.Record) (a record.Address, octets []byte, due binding.
 	return e.Address(), e.Options, e.Until
 }
 
-// seekFacts moves p to the record of an address, or to where it belongs, and reports whether there is one.
+// seekFacts moves the path p to the record of an address, and reports whether the record exists. If it does not exist, p points to where it would be
+// inserted.
 func seekFacts(p *btree.Path, tree btree.TreeRoot, a *record.Address) bool {
 	place, duid := treeKey(a)
 	return p.Seek(tree.Root, tree.Height, &record.Key{Place: place, DUID: duid[:]}) && p.IsAt(p.Slot, place, duid[:])
@@ -44,7 +46,8 @@ func seekFacts(p *btree.Path, tree btree.TreeRoot, a *record.Address) bool {
 
 func rootOf(t *btree.Tree) btree.TreeRoot { return btree.TreeRoot{Root: t.Root, Height: t.Height} }
 
-// FindFacts returns the stored facts of an address, and when they are due; nil if it has none. The octets point into the table.
+// FindFacts returns the stored facts of an address, with their concern and the time at which they are due. The octets point into the table. They are nil
+// if the address has no stored facts.
 func (t *Table) FindFacts(a *record.Address) (concern copies.Concern, octets []byte, due binding.Time) {
 	if t.Sums.Facts == [copies.Concerns]uint64{} {
 		return 0, nil, 0
@@ -59,7 +62,7 @@ func (t *Table) FindFacts(a *record.Address) (concern copies.Concern, octets []b
 	return 0, nil, 0
 }
 
-// HasFacts reports whether an address has facts with a concern below end.
+// HasFacts reports whether an address has stored facts whose concern is less than the parameter end.
 func (t *Table) HasFacts(a *record.Address, end copies.Concern) bool {
 	for concern := range end {
 		if t.Sums.Facts[concern] > 0 && seekFacts(new(btree.Path), rootOf(t.facts[concern]), a) {
@@ -69,7 +72,7 @@ func (t *Table) HasFacts(a *record.Address, end copies.Concern) bool {
 	return false
 }
 
-// PutFacts stores the facts of an address, in place of those with the same key. The octets must not point into the table.
+// PutFacts stores the facts of an address, and replaces any facts that have the same key. The octets must not point into the table.
 func (t *Table) PutFacts(k *FactsKey, octets []byte, due binding.Time) {
 	a := &k.Address
 	e := record.Entry{State: binding.Deleted, Bits: a.Bits, Octets: a.Octets, Until: record.ClampTime(due), Options: octets}
@@ -97,7 +100,8 @@ func (t *Table) DropFacts(k *FactsKey) {
 	}
 }
 
-// NextFacts moves at to the next address that has facts with a concern below end. It returns false, and resets at, if there is none.
+// NextFacts advances the key in the parameter at to the next address that has stored facts. It visits only concerns that are less than the parameter end.
+// If no address is left, it sets the key to the zero value and returns false.
 func (t *Table) NextFacts(at *FactsKey, end copies.Concern) bool {
 	for ; at.Concern < end; *at = (FactsKey{Concern: at.Concern + 1}) {
 		var p btree.Path
@@ -113,7 +117,7 @@ func (t *Table) NextFacts(at *FactsKey, end copies.Concern) bool {
 	return false
 }
 
-// NextDueFacts is NextDue for facts.
+// NextDueFacts returns the first address whose facts are due at or before the given time. It searches in key order, like NextDue.
 func (t *Table) NextDueFacts(by binding.Time) (a record.Address, found bool) {
 	for _, tree := range t.facts {
 		if key, found := nextDue(tree, by); found {
@@ -133,7 +137,7 @@ func (v *View) FindFacts(k *FactsKey) []byte {
 	return octets
 }
 
-// EachFacts calls f for the addresses with one concern, in order, until f returns false.
+// EachFacts calls f for each address whose facts have the given concern, in the order of the addresses, until f returns false.
 func (v *View) EachFacts(concern copies.Concern, f func(a record.Address, octets []byte, due binding.Time) bool) {
 	var p btree.Path
 	tree := v.facts[concern]
@@ -141,10 +145,10 @@ func (v *View) EachFacts(concern copies.Concern, f func(a record.Address, octets
 	}
 }
 
-// firstFactsKind is the kind of entry by which AsEntryKey encodes the first concern.
+// firstFactsKind is the Kind that AsEntryKey uses for concern 0. It is greater than the Kind of any real entry.
 const firstFactsKind = binding.PD + 2
 
-// AsEntryKey returns the position of a walk that has passed all entries, and has come to these facts.
+// AsEntryKey encodes k as a record.EntryKey. A walk that visits first all entries and then all facts can thus keep its position in one value.
 func (k *FactsKey) AsEntryKey() record.EntryKey {
 	at := record.EntryKey{Order: record.Order{Kind: firstFactsKind + binding.Kind(k.Concern), Octets: k.Address.Octets, Bits: k.Address.Bits}}
 	if k.Address.Delegated {
@@ -153,7 +157,7 @@ func (k *FactsKey) AsEntryKey() record.EntryKey {
 	return at
 }
 
-// FactsKeyIn is the inverse of AsEntryKey. It returns false for the position of an entry.
+// FactsKeyIn is the inverse of AsEntryKey. It returns false if the given key is the position of a real entry, and not of facts.
 func FactsKeyIn(at *record.EntryKey) (k FactsKey, ok bool) {
 	if at.Order.Kind < firstFactsKind {
 		return k, false

@@ -137,6 +137,7 @@ func TestHistoryAfterIsTheNewestForgotten(t *testing.T) {
 			t.Errorf("%d pruned, restored: behind %d, want %d to %d", pruned, got, want, w.Change())
 		}
 		w.Release()
-		s.Maintain(storetest.Context(s).Index+1, storetest.BenchStart.Add(48*time.Hour), 1) // an end with relays is kept long
+		// Advance the clock by 48 hours, because an ended lease with a relay chain is kept for a long time.
+		s.Maintain(storetest.Context(s).Index+1, storetest.BenchStart.Add(48*time.Hour), 1)
 	}
 }

@@ -16,13 +16,13 @@ type Table struct {
 	epochs btree.Epochs
 
 	clients   *btree.Tree  // the records
-	places    *btree.Tree  // links by link-address: see census
+	places    *btree.Tree  // finds the links of a relay's link-address: see census
 	addresses *btree.Index // by address and length, with one pair for each entry, active or ended
 	duids     *btree.Index // by client DUID; Pair.DUID is 0
 	relays    *btree.Index // by relay-id
 	remotes   *btree.Index // by remote-id, and by the client-id of an IPv4 lease
 
-	facts [copies.Concerns]*btree.Tree // see facts.go
+	facts [copies.Concerns]*btree.Tree // what each server has reported about an address, in one tree for each concern: see facts.go
 
 	crowd   int     // number of entries from which an address is cached in crowded
 	crowded holders // by hash of the address
