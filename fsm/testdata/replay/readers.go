@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// newMachine returns a state machine, and a function that adds what its readers see after an entry. With the index 0, that function only
-// skips what a restore has brought.
+// newMachine returns a state machine, and a function to call with the index of each applied entry. The function adds to the two digests what the machine's
+// readers see. After a restore, call it with the index 0: it then adds nothing, and skips the restored events and changes.
 func newMachine(c fsm.Config, readers, local *digest) (*fsm.FSM, func(index uint64)) {
 	c.Events = leaseevent.New(64 << 20)
 	r := &reader{f: fsm.New(c), events: c.Events, shared: readers, local: local}
@@ -31,7 +31,7 @@ func (r *reader) read(index uint64) {
 	v := r.f.View()
 	defer v.Release()
 	defer func() { r.event, r.change = r.events.All.Newest(), v.Change() }()
-	if index == 0 || r.f.Level() == 1 { // no node serves during the prologue
+	if index == 0 || r.f.Level() == 1 { // no node answers queries at level 1, where each log begins
 		return
 	}
 	for events, _ := r.events.All.After(r.event); len(events) > 0; events, _ = r.events.All.After(events[len(events)-1].Position) {

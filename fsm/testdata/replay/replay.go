@@ -1,5 +1,6 @@
-// Package replay applies a log, and digests what happens. ../digests/print.sh copies it into other versions, so it uses only what the
-// last release has. The recorded digests depend on which values are added, and on their order: neither can change.
+// Package replay applies a Raft log to a state machine, and computes digests of the results. The script ../digests/print.sh copies this package into other
+// versions of Leasehold, so the package may use only APIs that the last release has. Do not change which values are added to a digest, or their order: the
+// recorded digests depend on both.
 package replay
 
 import (
@@ -42,7 +43,7 @@ func (l Log) Run(restoreEvery int) (Digests, error) {
 		apply(f, e, &state)
 		read(e.Index)
 		records := i%20 == 19 || i == len(l.Entries)-1
-		restores := restoreEvery > 0 && i%restoreEvery == 0 && f.Level() > 1 // the prologue has no snapshot
+		restores := restoreEvery > 0 && i%restoreEvery == 0 && f.Level() > 1 // there are no snapshots at level 1, where each log begins
 		if !records && !restores {
 			continue
 		}
