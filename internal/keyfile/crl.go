@@ -11,8 +11,8 @@ import (
 // maxCRL is how long a file of CRLs may be, in octets: enough for about 50,000 certificates.
 const maxCRL = 4 << 20
 
-// ReadCRLs returns the revocation lists (RFC 5280 5) of a file of at most 4 MiB: one or more, each in DER, as authorities publish it, or in
-// PEM. Their signatures are not checked. Errors name the file.
+// ReadCRLs returns the revocation lists (RFC 5280 5) in a file of at most 4 MiB. The file must have at least one list. Each list may be in PEM, or in DER
+// as authorities publish it. The signatures are not checked. Errors name the file.
 func ReadCRLs(name string) ([]*x509.RevocationList, error) {
 	raw, err := readAtMost(name, maxCRL)
 	if err != nil {

@@ -19,9 +19,9 @@ import (
 // maxPEM is how long a PEM file may be, in octets: a bundle of a hundred authorities is shorter.
 const maxPEM = 1 << 20
 
-// ReadCertificates returns the certificates of a PEM file (RFC 7468) of at most 1 MiB, as text.ReadAll reads it. There is at
-// least one. Text, private keys and their parameters may stand between them. Any other block that gives no certificate is an error, which
-// names the file and the line.
+// ReadCertificates returns the certificates in a PEM file (RFC 7468) of at most 1 MiB. It decodes the file with text.ReadAll. The file must have at least
+// one certificate. Plain text, private keys and key parameters are skipped. Any other block that is not a valid certificate causes an error, which names
+// the file and the line.
 func ReadCertificates(name string) ([]*x509.Certificate, error) {
 	blocks, err := readPEM(name)
 	if err != nil {
@@ -76,7 +76,7 @@ func readKey(name string) ([]byte, error) {
 		if !b.isKey() {
 			continue
 		}
-		if b.Type == "ENCRYPTED PRIVATE KEY" || b.Headers["Proc-Type"] != "" { // PKCS #8, or RFC 1421 4.6.1.1
+		if b.Type == "ENCRYPTED PRIVATE KEY" || b.Headers["Proc-Type"] != "" { // the two forms of an encrypted key: PKCS #8, and RFC 1421 4.6.1.1
 			return nil, fmt.Errorf("%s: the key is encrypted with a password; decrypt it: openssl pkey -in %s -out new.key", name, shell.Word(name))
 		}
 		return pem.EncodeToMemory(b.Block), nil
@@ -131,7 +131,8 @@ func beforeDER(raw []byte) []byte {
 	return raw
 }
 
-// blocksOf is readPEM for the octets of a file. encoding/pem skips a damaged block without a word, so it gets one block at a time.
+// blocksOf returns the PEM blocks in the content of a file. It passes one block at a time to encoding/pem, because that package silently skips a damaged
+// block.
 func blocksOf(raw []byte) (blocks []block, _ error) {
 	decoded, err := text.ReadAll(bytes.NewReader(raw), int64(len(raw)))
 	if err != nil {

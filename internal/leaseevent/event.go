@@ -21,7 +21,7 @@ const (
 	Doubt // it is not known who uses the address, until this lease has run out
 	Proof // how complete a source is
 
-	Unseen Kind = 10 // nobody saw a source, or one lease, from Seen to Until
+	Unseen Kind = 10 // no agent observed a source, or one of its leases, between the times Seen and Until
 )
 
 // The reasons of a Move.

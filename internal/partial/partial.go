@@ -25,7 +25,7 @@ type View interface {
 	CatchUp(ctx context.Context, patience time.Duration) bool
 }
 
-// Node knows when it may lack leases: *cluster.Node.
+// Node is a cluster node that can say when its state may be missing leases. *cluster.Node implements it.
 type Node interface {
 	// ViewAlone returns nil unless the node gives partial answers. It does not wait. The caller must release the view.
 	ViewAlone() View
@@ -33,7 +33,7 @@ type Node interface {
 	ExpectsLeases(binding.View) bool
 }
 
-// State is a node with its leases.
+// State is a Node that also provides up-to-date views of the leases, and the cluster's time.
 type State interface {
 	Node
 	// View returns a view that contains every write that was acknowledged before the call. It returns an error if the node cannot prove that it
@@ -71,7 +71,8 @@ func BestView(ctx context.Context, s State, patience time.Duration) (view proof.
 		alone.Release()
 	}
 	view, err = s.View(ctx)
-	if alone = s.ViewAlone(); alone == nil { // the node may have become alone while the query waited for a leader
+	// Check again, because the node may have been cut off from the cluster while the query waited for a leader.
+	if alone = s.ViewAlone(); alone == nil {
 		return view, nil, err
 	}
 	if err == nil {

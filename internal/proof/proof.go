@@ -18,9 +18,9 @@ const (
 	None    Partner = iota // the server works alone
 	Shared                 // it has the leases that the other servers have granted in its pools
 	Apart                  // it has a partner, and may lack the partner's leases
-	Assumed                // the feeder does not say; it counts as Shared
-	Updated                // it gets them as updates from its partner, which may come late
-	Down                   // an operator has told it that its partners are down
+	Assumed                // the feeder does not report the state; this is treated like Shared
+	Updated                // the server receives its partner's leases as updates, which may arrive late
+	Down                   // an operator has told the server that its partners are down
 )
 
 // Covers reports whether an agent's proof also counts for the other agents of its source.
@@ -94,13 +94,14 @@ type Judge interface {
 	// JudgeClients returns whether the view has all leases with a key that is no address. matches reports whether a lease has that key. It
 	// also gets leases that have ended, and that only some server still has; their State is not Active.
 	JudgeClients(s *Set, k Key, matches func(duid []byte, e *binding.Entry) bool, now binding.Time) Doubt
-	// AppendPools appends the IPv4 pools of all sources, with their leased addresses. They are sorted by address, and do not overlap.
+	// AppendPools appends the IPv4 pools of all sources to dst. A pool covers both leased and free addresses. The appended pools are sorted by address,
+	// and do not overlap.
 	AppendPools(dst []binding.Pool) []binding.Pool
 	// HasSeveralSources reports whether the address is in pools of more than one source.
 	HasSeveralSources(a netip.Addr) bool
 }
 
-// View is all that queries read of a state.
+// View is a read-only state of the leases, with all methods that queries need.
 type View interface {
 	binding.History
 	Judge
@@ -121,21 +122,21 @@ type Record struct {
 	Contact  binding.Time // up to when the agent has sent all that its server's partners had granted in its subnets; 0: never. With Apart: when contact was lost
 	Replaces string       // an agent that is absent although all servers of this agent's pair have one that is connected
 
-	// From format level 15 on:
+	// The following fields are used from format level 15 on.
 	Watch     Watch
 	Unwritten uint64 // the epoch of the agent's session, if its server runs without writing its lease file; else 0
 }
 
-// HasLook reports whether the record says more than Watch and Unwritten.
+// HasLook reports whether the record has data about a look. Otherwise only its fields Watch and Unwritten carry information.
 func (r *Record) HasLook() bool { return r.Complete != 0 || r.Polls }
 
-// Watch says whether an agent follows its server at present. The values are stored in the log.
+// Watch says whether an agent is currently following the lease changes of its server. The values are stored in the log.
 type Watch uint8
 
 // The values of Watch.
 const (
-	NoWatch  Watch = iota // it is silent, or cannot read its server
-	Starting              // it is sending all leases of its server
+	NoWatch  Watch = iota // the agent is silent, or cannot read its server
+	Starting              // the agent is still sending all leases of its server
 	Watching
 )
 
@@ -156,7 +157,7 @@ type Status struct {
 	Pushed   bool         // whether a command has pushed all leases of the source, so that it needs no proof
 	Listed   bool         // whether the source has begun a resync, or defines links: without that, it only has single pushed leases
 	Complete binding.Time // the source is complete up to this time; 0: it never was
-	Seen     binding.Time // up to this time, each of its leases was at a server that an agent saw
+	Seen     binding.Time // up to this time, agents have seen each of the source's leases at some server
 	Agents   []Agent      // sorted by name
 	Waits    []string     // the agents for whose leases no other agent has a newer proof
 	Alone    bool         // whether Complete is held back because the only agent's server is apart from a partner without an agent

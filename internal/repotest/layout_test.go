@@ -217,7 +217,8 @@ func TestStateMachineReadsNoClock(t *testing.T) {
 	}
 }
 
-// TestLevelsAreAskedByName: code asks fsm.SwitchesAt what a format level allows. Only the floor is no matter of rules.
+// TestLevelsAreAskedByName checks that no code outside tests compares a level with fsm.MaxLevel. Code must ask fsm.SwitchesAt what a format level allows.
+// A comparison with the floor, the oldest supported level, is allowed because it does not select a rule.
 func TestLevelsAreAskedByName(t *testing.T) {
 	isLevel := func(e ast.Expr) bool {
 		s, ok := e.(*ast.SelectorExpr)

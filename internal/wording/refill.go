@@ -1,5 +1,5 @@
 package wording
 
-// Refill is the cure for a DHCP server that has lost leases. It names no source, because after a migration the server also has leases of a
-// former one.
+// Refill is the advice for an operator whose DHCP server has lost leases. Its export command selects no source, because a server that was migrated also
+// has the leases of its former source.
 const Refill = "Give the server its leases back, or wait. For Kea, follow the steps in docs/maintenance.md: leasehold export --kea-config FILE"

@@ -25,8 +25,8 @@ func IsActiveNeedsTLS(text string) bool {
 // are those that the node has; others may be missing. Requestors of other releases read it, so it never changes.
 const PartialAnswer = "partial answer"
 
-// Unwatched begins the status text of a DHCPv6 bulk answer that may lack leases because no agent watches their source. No other node has more
-// leases. This text never changes either.
+// Unwatched begins the status text of a DHCPv6 bulk answer that may be missing leases, because no agent watches their source. Asking another node would
+// not give more leases. Requestors of other releases read this text, so it must never change.
 const Unwatched = PartialAnswer + ": no agent watches"
 
 // ListensIPv4 is in the limits among the facts of a node that answers DHCPv4. Commands read it from other releases too, so it never changes.

@@ -1,5 +1,5 @@
-// Package fieldtest gives tests access to the unexported fields of another package's struct. The tests of an internal package need that to reach
-// their own part of an outer type. An export_test.go cannot help, because only the tests in its own folder see it.
+// Package fieldtest gives tests access to the unexported fields of another package's struct. The tests of an internal package need this access when an
+// outer package keeps the value under test in such a field. An export_test.go cannot help, because only the tests in its own folder see it.
 package fieldtest
 
 import (

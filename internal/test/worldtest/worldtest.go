@@ -28,7 +28,7 @@ type World struct {
 	hold chan struct{} // if not nil, View waits until this channel is closed
 }
 
-// NewStore returns an empty store at the newest format level. store.New alone has the rules of the floor.
+// NewStore returns an empty store at the newest format level. In contrast, store.New returns a store at the oldest supported level.
 func NewStore() *store.Store {
 	s := store.New()
 	s.SetLevel(fsm.MaxLevel)
@@ -97,7 +97,7 @@ func (w *World) Now() binding.Time { return leasequerytest.Now }
 // ServerDUID returns the DUID that was passed to New.
 func (w *World) ServerDUID() []byte { return w.duid }
 
-// Put applies changes of the source "kea" as one log entry. It applies none if one is invalid. It is not safe for concurrent use.
+// Put applies changes of the source "kea" as one log entry. If any change is invalid, Put applies nothing. Put is not safe for concurrent use.
 func (w *World) Put(changes ...binding.Change) error {
 	for i := range changes {
 		if err := changes[i].Validate(); err != nil {

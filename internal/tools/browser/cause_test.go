@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// relayedFile is a lease file with one lease behind bng-7, and a verb for its end.
+// relayedFile is a Kea lease file with one lease behind the relay bng-7. It is a format string, whose %d takes the lease's expiry.
 var relayedFile = strings.Replace(keaFile, `"peer":"fe80::100"`, `"peer":"fe80::100"&#x2c"options":"0x0035000A`+relayID+`"`, 1)
 
 // startAgent starts an agent of the source kea-a, with a lease file of its own.
@@ -22,14 +22,15 @@ func (s *scene) startAgent(name string) *process {
 	return start(s.t, "feed", "kea", "--leases", file, "--source", "kea-a", "--instance", name, "--cluster", strings.Join(s.cluster.GRPC(), ","))
 }
 
-// applyPolicy names the relay bng-7, and gives it an access rule with more fields.
+// applyPolicy applies a policy with the relay bng-7 and one access rule for this relay. The parameter fields has further YAML fields for the rule.
 func (s *scene) applyPolicy(fields string) {
 	file := filepath.Join(s.t.TempDir(), "policy.yaml")
 	errtest.Must(s.t, os.WriteFile(file, fmt.Appendf(nil, "relays: [{name: bng-7, addresses: ['::1'], relay_id: %q}]\nrequestors: [{name: partner, prefixes: ['::1/128'], %s}]\n", relayID, fields), 0o644))
 	command(s.t, 0, "policy", "apply", file, "--force", "--cluster", strings.Join(s.cluster.GRPC(), ","))
 }
 
-// TestPageNamesTheCause: the page blames the access rule, the source or the nodes, and not the relay that suffers from them.
+// TestPageNamesTheCause checks that the page names the real cause of a relay's problem: the access rule, the source or the nodes. The page must not blame
+// the relay.
 func TestPageNamesTheCause(t *testing.T) {
 	s := newScene(t, 3, "requestors=[]")
 	s.startAgent("kea1")

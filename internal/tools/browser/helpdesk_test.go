@@ -20,10 +20,10 @@ const (
 	secondID  = "0003000102005e005302"
 )
 
-// deskNetwork is the input of `feed push` for both families.
+// deskNetwork collects the input lines for `feed push`, separately for IPv6 and IPv4.
 type deskNetwork struct{ six, four strings.Builder }
 
-// lease6 leases an address to the device with this number.
+// lease6 adds a lease of an IPv6 address. The lease's DUID is derived from the device number.
 func (n *deskNetwork) lease6(address string, device int, host, sender, id, port string) {
 	if id != "" {
 		id = fmt.Sprintf(`,"relay_id":%q`, id)
@@ -46,7 +46,7 @@ func newDeskNetwork() *deskNetwork {
 	fmt.Fprintf(&n.six, `{"change":"link","link":%q,"prefixes":[%[1]q],"pools":["2001:db8:a000::/52"]}`+"\n", longLink)
 	fmt.Fprintf(&n.six, `{"prefix":"2001:db8:a000::/56","duid":"00030001020000000999","iaid":1,"valid":7200,"link":%q}`+"\n", longLink)
 	fmt.Fprintln(&n.four, `{"change":"link","link":"access_frankfurt_hanauer_landstrasse_vlan_2107","prefixes":["100.64.0.0/16"],"pools":["100.64.7.1-100.64.9.250"]}`)
-	for i := 1; i <= 210; i++ { // more customers than a list shows
+	for i := 1; i <= 210; i++ { // more customers than the page shows in one list
 		host, port := fmt.Sprint("garcia-", i), fmt.Sprint("pon 0/1/", 211-i)
 		if i%50 == 12 {
 			host = fmt.Sprint("miller-", i)
@@ -55,7 +55,8 @@ func newDeskNetwork() *deskNetwork {
 		n.lease4(fmt.Sprint("100.64.7.", i), i, host, relayID, port)
 	}
 	for i := range 17 {
-		sender := fmt.Sprint("2001:db8:eeee::", i) // 7 in the prefix of a relay, 4 and 6 at two addresses of another
+		// The first 7 senders are in the prefix of the relay "ranged". The next 4 and the last 6 use the two addresses of the relay "two".
+		sender := fmt.Sprint("2001:db8:eeee::", i)
 		if i >= 7 {
 			sender = map[bool]string{true: "2001:db8:ffff::a", false: "2001:db8:ffff::b"}[i < 11]
 		}
@@ -72,7 +73,7 @@ func newDeskNetwork() *deskNetwork {
 	return n
 }
 
-// TestHelpDesk looks for customers with both families, as a help desk does.
+// TestHelpDesk searches for customers with IPv6 and IPv4 leases, as a help desk does.
 func TestHelpDesk(t *testing.T) {
 	audit := filepath.Join(t.TempDir(), "audit.log")
 	s := newScene(t, 1, "audit.file="+audit)
@@ -105,7 +106,7 @@ func TestHelpDesk(t *testing.T) {
 	s.searchesOnceAfterAnOutage(audit)
 }
 
-// rowIs returns an error unless a row of the first table, from 0, has all the texts.
+// rowIs returns an error unless the given row of the page's first table contains all the texts. Rows are numbered from 0.
 func (s *scene) rowIs(row int, texts ...string) error {
 	return s.has(fmt.Sprintf("main > section:not(section:has(table) ~ *) tbody tr:nth-child(%d)", row+1), texts...)
 }
@@ -170,10 +171,10 @@ func (s *scene) forgetsTheFormerTime() {
 	s.search("100.64.7.62", "miller-62 has")
 }
 
-// keepsFocusAndCopied lets a finding come above the focused link.
+// keepsFocusAndCopied makes a new finding appear above the focused link. The link must keep the focus, and a clicked button must still say "Copied".
 func (s *scene) keepsFocusAndCopied() {
 	const focused = `document.activeElement.matches(".flow a[href=nodes]") && document.activeElement.innerText == "node1"`
-	const button = "[data-id=archive-without-proof] [data-copy]" // this finding stays: no agent looks at the sources
+	const button = "[data-id=archive-without-proof] [data-copy]" // this finding lasts for the whole test, because the sources have no agent
 	pushFullLink := func(number string) {
 		lines := strings.NewReplacer("vlan8", "vlan"+number, "db8:8:", "db8:"+number+":", "b000", "b00"+number, "0800", "080"+number).Replace(fullLink)
 		_, err := fmt.Fprint(start(s.t, "feed", "push", "--source", "small"+number, "--cluster", s.cluster.Nodes[0].GRPC).in, lines)
@@ -183,7 +184,8 @@ func (s *scene) keepsFocusAndCopied() {
 	s.open("")
 	pushFullLink("8")
 	s.await("a command", button, "Copy")
-	errtest.Must(s.t, s.is(`!document.body.innerText.includes("\x60")`))                                                          // its effect names a command in backticks
+	// The finding's text has a command in backticks. The page must not show the backticks.
+	errtest.Must(s.t, s.is(`!document.body.innerText.includes("\x60")`))
 	errtest.Must(s.t, s.is(`navigator.clipboard.writeText = async () => {}, document.querySelector("`+button+`").click(), true`)) // a headless browser has no clipboard
 	s.await("that it has copied", button, "Copied")
 	errtest.Must(s.t, s.is(`document.querySelector(".flow .rows a[href=nodes]").focus(), `+focused))
@@ -203,7 +205,7 @@ func (s *scene) searchesOnceAfterAnOutage(audit string) {
 	s.open("search?q=okafor")
 	errtest.Must(s.t, errors.Join(s.has("h1", "The cluster does not answer"), s.cluster.Nodes[0].Start()))
 	until(s.t, "the page no longer fetches itself", func() error { return s.is(`!document.body.dataset.live`) })
-	<-time.After(3 * time.Second) // a page that goes on would search three times
+	<-time.After(3 * time.Second) // if the page kept refreshing, it would search three times during this wait
 	if n := searches() - before; n != 1 {
 		s.t.Errorf("the audit log has %d searches", n)
 	}

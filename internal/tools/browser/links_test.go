@@ -16,27 +16,28 @@ import (
 // pageLink is a link in the content of a page.
 type pageLink struct {
 	Href, Text string
-	Place      string // its column, its label, or else the kind of element around it
+	Place      string // the link's table column or label; without either, the tag and class of the parent element
 }
 
 const readLinks = `[...document.querySelectorAll("main a")].map(a => ({Href: a.href, Text: a.innerText,
 	Place: a.closest("td")?.dataset.label ?? a.closest("dd")?.previousElementSibling.innerText ?? a.parentElement.tagName + "." + a.parentElement.className}))`
 
-// kindOf returns the path of an address with the names of its parameters, and its format.
+// kindOf returns the kind of page that a URL leads to: the path, the names of the parameters, and the value of the parameter "format". An example is
+// "leases[format relay]csv".
 func (b *browser) kindOf(address string) string {
 	page, err := url.Parse(strings.TrimPrefix(address, b.base))
 	errtest.Must(b.t, err)
 	return fmt.Sprint(page.Path, slices.Sorted(maps.Keys(page.Query())), page.Query().Get("format"))
 }
 
-// click follows the first link of the content that has a text.
+// click follows the first link in the page's main content that contains the given text.
 func (b *browser) click(text string) {
 	b.t.Helper()
 	errtest.Must(b.t, b.is(fmt.Sprintf(`window.left = true, [...document.querySelectorAll("main a")].find(a => a.innerText.includes(%q)).click(), true`, text)))
 	until(b.t, "the page behind "+text+" is loaded", func() error { return b.is(`!window.left && document.readyState == "complete"`) })
 }
 
-// download returns the lines of a CSV file after its head.
+// download fetches a CSV file, and returns its lines without the header line.
 func (b *browser) download(address string) []string {
 	b.t.Helper()
 	file, err := run(b, chromedp.Evaluate[string](fmt.Sprintf(`fetch(%q).then(async r => r.status + " " + r.headers.get("Content-Type") + " " + await r.text())`, address), chromedp.EvalAwaitPromise))
@@ -46,7 +47,7 @@ func (b *browser) download(address string) []string {
 	return strings.Split(strings.TrimSpace(file), "\n")[1:]
 }
 
-// export returns the rows behind the open page's button for CSV.
+// export downloads the CSV file that the open page links to, and returns its rows.
 func (b *browser) export() []string {
 	b.t.Helper()
 	address, err := run(b, chromedp.Evaluate[string](`document.querySelector("main a[href*=csv]").href`))
@@ -54,8 +55,8 @@ func (b *browser) export() []string {
 	return b.download(address)
 }
 
-// followLinks follows one link of each kind, from these pages on. Links are of one kind if they are at the same place of the same kind of page,
-// and lead to the same kind. It returns the kinds of pages that it has reached.
+// followLinks starts at the given pages, and follows one link of each kind. Two links are of the same kind if they have the same Place, the same kind of
+// source page and the same kind of target page (see kindOf). followLinks returns the kinds of pages that it has reached.
 func (b *browser) followLinks(from ...string) (reached map[string]bool) {
 	type step struct {
 		pageLink
@@ -69,7 +70,7 @@ func (b *browser) followLinks(from ...string) (reached map[string]bool) {
 	for ; len(queue) > 0; queue = queue[1:] {
 		at, kind := queue[0], b.kindOf(queue[0].Href)
 		if reached[kind] = true; strings.HasSuffix(kind, "csv") {
-			if len(b.download(at.Href)) == 0 && !strings.Contains(at.Text, "queries") { // a relay may not have asked
+			if len(b.download(at.Href)) == 0 && !strings.Contains(at.Text, "queries") { // a list of queries is empty if the relay has sent none
 				b.t.Errorf("%q on %s gives an empty file", at.Text, at.from)
 			}
 			continue

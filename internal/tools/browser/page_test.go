@@ -61,7 +61,7 @@ type scene struct {
 	leaseFile     string
 }
 
-// newScene starts a cluster with an archive, its page, and a browser.
+// newScene starts a cluster, an archive, the web page (`leasehold ui`), and a browser.
 func newScene(t *testing.T, nodes int, set ...string) *scene {
 	chromium := findChromium(t)
 	c, err := localcluster.New(localcluster.Config{Binary: clitest.Binary(t), Dir: t.TempDir(), Nodes: nodes, Set: set})
@@ -83,7 +83,7 @@ func newScene(t *testing.T, nodes int, set ...string) *scene {
 	return s
 }
 
-// TestPage takes one cluster and one browser through a bad night: each step needs those before it.
+// TestPage checks the page while one cluster goes from empty to healthy, and then through several failures. Each step depends on the steps before it.
 func TestPage(t *testing.T) {
 	s := newScene(t, 3, `requestors=[{name: loopback, prefixes: ["::1/128"], query_types: [relay-id]}]`)
 	s.tour("empty", map[string]string{"overview": "", "relays": "relays", "sources": "sources"})
@@ -214,7 +214,7 @@ func (s *scene) staysAndLeadsOn() {
 		if seen[kind] {
 			continue
 		}
-		if seen[kind] = true; strings.Contains(queue[0], "format=") { // no page, but a file
+		if seen[kind] = true; strings.Contains(queue[0], "format=") { // this link downloads a file instead of opening a page
 			ok, err := run(s.browser, chromedp.Evaluate[bool](fmt.Sprintf(`fetch(%q).then(r => r.ok)`, s.base+queue[0]), chromedp.EvalAwaitPromise))
 			if !ok {
 				s.t.Errorf("%s cannot be fetched: %v", queue[0], err)
