@@ -4,5 +4,5 @@ package ingestv1
 // continue: the end of its resync would then end the source's leases.
 const (
 	RefusalOtherFamily = "OTHER_FAMILY" // the source has leases or links of the other address family
-	RefusalHasAgent    = "HAS_AGENT"    // a command's resync with all would end the leases of the source's agents
+	RefusalHasAgent    = "HAS_AGENT"    // a command began a resync with the flag "all", which would end the leases that the source's agents have sent
 )
