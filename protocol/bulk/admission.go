@@ -48,7 +48,7 @@ type admission struct {
 	requestors  map[requestorKey]*requestor
 	turned      map[net.Conn]struct{} // sockets of unknown addresses that are being sent a refusal
 	queue       queue
-	checked     time.Time // when checkSubscribers has last asked the kernel
+	checked     time.Time // when checkSubscribers last queried the kernel about the subscribers' sockets
 }
 
 // admit creates a connection for an accepted socket, or returns the reason for refusing it. If it returns a waiter, the connection must

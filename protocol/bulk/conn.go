@@ -85,10 +85,10 @@ type conn struct {
 	hurried    bool      // it must not linger: too many that made room do
 
 	delivery   delivery
-	retries    retries      // what the kernel was told last; of whoever watches
-	silence    atomic.Int64 // for how many nanoseconds the peer has acknowledged nothing; 0 when it does
-	hasWritten atomic.Bool  // whether anything was written since watch last asked the kernel
-	quietTurns int          // how many more turns watch may skip if nothing is written; only the watcher uses it
+	retries    retries      // the retransmission settings that askKernel last set on the socket; guarded by admission.mu
+	silence    atomic.Int64 // for how many nanoseconds the peer has not acknowledged data; 0 while the peer responds
+	hasWritten atomic.Bool  // whether anything was written to the socket since the last call of watch
+	quietTurns int          // how many more calls of watch may skip askKernel if nothing is written; guarded by admission.mu
 
 	subscription *query // has the connection for itself; nil without one
 	news         news   // the subscription may have something to tell

@@ -57,7 +57,7 @@ func (c *conn) recordArrived(now time.Time) {
 	d.awaited = slices.Delete(d.awaited, 0, n)
 }
 
-// hasAllArrived reports whether the last measurement has found everything acknowledged. It is false if there was none.
+// hasAllArrived reports whether the peer had acknowledged all written data at the last measurement. It returns false before the first measurement.
 func (d *delivery) hasAllArrived() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -10,7 +10,8 @@ const (
 	watchEvery = time.Second
 	// peerTimeout is from when on a silent peer's place may be taken by somebody else.
 	peerTimeout = 5 * time.Second
-	// quietPerTurn is about how many subscribers without data in transit are checked in one turn. Each check costs three system calls.
+	// quietPerTurn is roughly how many idle subscribers watchPeers checks in each interval of watchEvery. A subscriber is idle if it has no data in
+	// transit. The number is limited because each check costs three system calls.
 	quietPerTurn = 256
 )
 
@@ -53,7 +54,7 @@ func (c *conn) watch() {
 	}
 }
 
-// askKernel finds out what the peer has acknowledged. admission.mu is held.
+// askKernel reads from the kernel what the peer has acknowledged, and for how long the peer has been silent. The caller must hold admission.mu.
 func (c *conn) askKernel(patience time.Duration) {
 	c.checkDelivery(time.Now())
 	if tc, ok := c.socket.(*net.TCPConn); ok {
@@ -64,8 +65,8 @@ func (c *conn) askKernel(patience time.Duration) {
 	}
 }
 
-// checkSubscribers asks the kernel about the subscribers out of turn, because a newcomer needs a place that a dead one may hold. However
-// many come, it does so only once in watchEvery. mu is held.
+// checkSubscribers asks the kernel at once whether the subscribers still respond. It is called when a new connection needs a slot, which a dead subscriber
+// may occupy. It checks at most once per watchEvery, however many connections arrive. The caller must hold a.mu.
 func (a *admission) checkSubscribers() {
 	if time.Since(a.checked) < watchEvery {
 		return

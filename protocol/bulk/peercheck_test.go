@@ -46,8 +46,8 @@ func dialFrom(t *testing.T, h *netlab.Host, addr string) net.Conn {
 	return c
 }
 
-// quietSubscriber returns a subscriber that has acknowledged everything, among so many other connections. asks runs f, and reports whether
-// that has asked the kernel about the subscriber.
+// quietSubscriber returns a subscriber that has acknowledged everything. The parameter others is the number of further connections at its server. The
+// returned function asks runs f, and reports whether f called askKernel for the subscriber.
 func quietSubscriber(t *testing.T, others int) (c *conn, asks func(f func()) bool) {
 	w := newWritten(t)
 	w.requestor, w.subscriber, w.subscription = &requestor{subscribers: 1}, true, &query{}
@@ -62,7 +62,7 @@ func quietSubscriber(t *testing.T, others int) (c *conn, asks func(f func()) boo
 		return w.delivery.hasAllArrived()
 	})
 	return w.conn, func(f func()) bool {
-		w.silence.Store(1) // the kernel's answer replaces it
+		w.silence.Store(1) // a marker: askKernel overwrites it with 0
 		f()
 		return w.silence.Swap(0) == 0
 	}

@@ -41,7 +41,7 @@ type listing interface{ Partial() bool }
 
 var _, _ listing = (*leasequery.Answer)(nil), (*leasequery4.Answer)(nil)
 
-// isPartial reports whether an answer that is not closed may lack leases.
+// isPartial reports whether the answer may be missing leases. Call it before the answer is closed.
 func isPartial(a answer) bool {
 	p, ok := a.(listing)
 	return ok && p.Partial()

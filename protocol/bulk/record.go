@@ -54,7 +54,7 @@ func (c *conn) record(q *query, now time.Time, sent bool, why reason) {
 		o.End, o.Reason = querylog.CutOff, c.delivery.withArrival(errStalled.Error(), q)
 	case !sent, o.Kind == querylog.Subscription:
 		o.End, o.Reason = querylog.CutOff, c.delivery.withArrival("the requestor closed the connection, or it broke", q)
-	case q.partial: // although it has ended with success
+	case q.partial: // a partial answer is logged as cut off, even if its status was Success
 		o.End = querylog.CutOff
 	default:
 		o.End = querylog.Complete

@@ -123,7 +123,8 @@ func (a *Answer) selectClients(r *Request) {
 		refused = a.selection.begin(q, r.Over)
 		a.facts.unwatched = a.selection.findUnwatched(q, refused)
 	}
-	if !a.Partial() { // else an unknown link may only be newer than the view
+	// A partial answer is not refused for an unknown link, because the link may exist and be newer than the view.
+	if !a.Partial() {
 		a.facts.refused = refused
 	}
 }
@@ -170,9 +171,9 @@ func (a *Answer) nextClient() bool {
 func (a *Answer) appendClient(dst []byte) []byte {
 	start, isFirst := len(dst), !a.messages.started
 	dst = a.messages.appendNext(dst)
-	switch { // the texts are short
+	switch { // the errors of AppendBinary are ignored, because these status texts are always short enough
 	case !isFirst:
-	case a.facts.alone != nil: // a requestor that knows this text can ask another node at once
+	case a.facts.alone != nil: // announce the partial answer in the first message, so that the requestor can ask another node at once
 		dst, _ = dhcpv6.StatusCode{Status: dhcpv6.StatusSuccess, Text: a.facts.alone.Reason()}.AppendBinary(dst)
 	case a.facts.unwatched != "":
 		dst, _ = markUnwatched(a.facts.unwatched, true).AppendBinary(dst)
@@ -249,8 +250,8 @@ func (a *Answer) ReadClock() { a.clock.readAgain() }
 // the connection (RFC 5460 7.4).
 func (a *Answer) Failed() bool { return a.facts.closesConnection() }
 
-// Partial reports whether the answer may lack leases: the node is cut off, or no agent watches a source. Unlike after a failure, the other
-// answers on the connection must go on.
+// Partial reports whether the answer may be missing leases, because the node is cut off or no agent watches a source. A partial answer is not a failure:
+// the connection must stay open for the other answers.
 func (a *Answer) Partial() bool { return a.facts.mayLack || a.facts.unwatched != "" }
 
 // Result returns a summary of what the answer has sent so far. It may be called after Close.

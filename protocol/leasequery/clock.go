@@ -13,7 +13,7 @@ const clockEvery = 16
 type clock struct {
 	now       binding.Time
 	state     State        // nil if the clock is fixed
-	alone     partial.View // a node that is cut off estimates the time from this view
+	alone     partial.View // set if the node is cut off; the time is then estimated from this view
 	ticksLeft int          // calls of tick that remain until the time is read again
 	buffered  int          // the last known length of the caller's buffer
 }

@@ -130,7 +130,8 @@ type recording struct {
 
 func newRecording(t *testing.T, seed uint64, digests map[string]hash.Hash) *recording {
 	r := &recording{dice: dice{rand.New(rand.NewPCG(seed, 0))}, t: t, digests: digests, registry: prometheus.NewRegistry()}
-	h := &history{isAtFloor: true, window: pick(r.dice, 20*time.Second, time.Hour)} // so that later rules of the store change no digest
+	// The store stays at the last release's format level, so that the rules of newer levels do not change the digests.
+	h := &history{isAtFloor: true, window: pick(r.dice, 20*time.Second, time.Hour)}
 	r.node = &troubledNode{node: h.node(pick(r.dice, 4, 1024)), clock: now, hasOverdueLeases: r.oneIn(6)}
 	config := r.drawConfig()
 	config.Metrics = leasequery.NewMetrics(r.registry)

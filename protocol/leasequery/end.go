@@ -26,7 +26,7 @@ type endFacts struct {
 	outdated   bool // the answer needs the newest state, but the node cannot prove that it is up to date
 	mayLack    bool // the view may lack leases, so the answer is partial
 
-	unwatched      string       // a source that no agent watches, and that may have more leases
+	unwatched      string       // the name of a source that no agent watches and that may have more leases; "" if there is none
 	alone          partial.View // the view, if the node is cut off from the cluster
 	aborted        *refusal     // the status that the caller gave to Answer.Abort
 	refused        *refusal     // the refusal from parsing, from checking the requestor's rights, or from selecting the clients
@@ -61,7 +61,7 @@ func decideEnding(f *endFacts) (status *refusal, isSilent bool) {
 		return f.refused, false
 	case f.tooLarge: // RFC 5007 has no status code for this
 		return refuse(dhcpv6.StatusUnspecFail, "too large for UDP: use TCP"), false
-	case f.over == UDP && (f.mayLack || f.unwatched != ""): // an empty reply would say that there is no lease
+	case f.over == UDP && (f.mayLack || f.unwatched != ""): // send nothing, because an empty reply would mean that there is no lease
 		return nil, true
 	case f.mayLack && f.alone.Recent():
 		return &refusal{Status: dhcpv6.StatusSuccess, Text: f.alone.Reason()}, false

@@ -74,7 +74,8 @@ func (f *follower) step(idle bool) bool {
 		}
 	}
 	f.hear(out[before:])
-	if f.recovered { // the subscription looks again before anything else happens
+	// The follower has just reloaded all leases after DataMissing. Let the subscription read the newest state too, before the test makes further changes.
+	if f.recovered {
 		f.recovered = false
 		f.sub.Pause()
 		f.step(false)

@@ -27,8 +27,8 @@ type entry struct {
 
 // history is a log that nodes follow.
 type history struct {
-	isAtFloor bool          // whether its nodes stay at the last release's format level
-	window    time.Duration // for which ends are kept
+	isAtFloor bool          // whether the nodes that follow this log stay at the last release's format level
+	window    time.Duration // how long the nodes keep ended leases
 	entries   []entry
 }
 

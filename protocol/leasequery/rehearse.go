@@ -7,15 +7,16 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// Rehearsal is a query that nobody sends. It shows what a requestor would get.
+// Rehearsal describes a simulated query. Rehearse uses it to show which leases a requestor would get.
 type Rehearsal struct {
-	Requestor *Requestor // the entry of the policy for From; not nil
+	Requestor *Requestor // the policy's access rule for the address From; must not be nil
 	From      netip.Addr
 	Type      dhcpv6.QueryType
-	RelayID   []byte // with QueryByRelayID; if empty, the requestor asks for each lease by that lease's own value
+	RelayID   []byte // the relay-id for QueryByRelayID; if empty, every lease is selected, as if the requestor sent a matching query for each lease
 }
 
-// Judge says what an answer does with a lease in force, on a link with these prefixes. The lease arrives if both results are true.
+// Judge says whether an answer would include the active lease e. The parameter link has the prefixes of the lease's link. The lease is included if the
+// query selects it (isSelected) and the access rule allows it (isPermitted).
 type Judge func(link []netip.Prefix, e *binding.Entry) (isSelected, isPermitted bool)
 
 // Rehearse returns the Judge for a DHCPv6 query. If the query would be refused, Rehearse returns nil and the text of the refusal.

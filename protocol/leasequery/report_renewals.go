@@ -17,7 +17,7 @@ type renewals struct {
 	newest   binding.Client // memory for readNewest
 }
 
-// begin enables the check for renewals. taken is the time of the answer's view.
+// begin enables the check for renewals. The parameter taken is the cluster time of the answer's view.
 func (r *renewals) begin(e *Engine, taken binding.Time) { r.engine, r.taken = e, taken }
 
 // areNeeded reports whether the answer's view is so old that expired leases must be checked for renewals.

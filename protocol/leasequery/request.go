@@ -25,8 +25,8 @@ type State interface {
 	// Fresh returns the time since this node last proved that it was up to date, which means that it had all committed log entries. ok is false
 	// if the node has never proved that.
 	Fresh() (age time.Duration, ok bool)
-	// PolicyChanged returns the time of the last change of the cluster's policy. A requestor's rights may have changed while it was
-	// disconnected, which the changes of bindings do not show.
+	// PolicyChanged returns the time of the last change of the cluster's policy. This time is needed because a requestor's rights may have changed while
+	// the requestor was disconnected. The feed of lease changes does not show such a change.
 	PolicyChanged() binding.Time
 }
 

@@ -32,7 +32,7 @@ func (e *Engine) Subscribe(ctx context.Context, r Request) (*Subscription, error
 		return nil, err
 	}
 	s.messages.serverDUID = e.state.ServerDUID()
-	if !s.messages.hasBaseTime { // a refusal has one too (RFC 7653 9.3)
+	if !s.messages.hasBaseTime { // even a refusal must have a base time (RFC 7653 9.3)
 		s.messages.setBaseTime(clockOf(e.state))
 	}
 	return s, nil

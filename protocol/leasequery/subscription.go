@@ -35,7 +35,7 @@ type Subscription struct {
 	target     uint64       // the newest change when the subscription was accepted; catching up ends at this change
 	missing    string       // the text for DataMissing in the next message, or ""
 
-	view    binding.History // released while the subscription waits
+	view    binding.History // the view is released while the subscription waits for changes
 	changed <-chan struct{} // the feed's Changed channel, fetched before the view was taken
 	marks   []binding.Mark  // the changes after position, in order
 	next    int             // the index in marks of the next change to examine

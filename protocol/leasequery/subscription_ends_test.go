@@ -32,8 +32,8 @@ func twoBindings(t *testing.T) *play {
 func TestSubscriptionTellsOfEnds(t *testing.T) {
 	for _, reason := range []binding.State{binding.Released, binding.Declined, binding.Expired, binding.Deleted} {
 		t.Run(reason.String(), func(t *testing.T) {
-			var age uint32                 // of the last transaction, after one second
-			if reason == binding.Expired { // that is no transaction
+			var age uint32                 // the expected age of the last transaction in the first message, in seconds
+			if reason == binding.Expired { // an expiry is not a transaction, so it does not reset the age
 				age = 1
 			}
 			p := twoBindings(t).subscribe(leasequery.Config{}, nil, active(everything)).expect(subReply(0))
@@ -104,7 +104,8 @@ func TestSubscriptionTellsOfMoves(t *testing.T) {
 	})
 	t.Run("by the new relay", func(t *testing.T) {
 		move(twoBindings(t).subscribe(leasequery.Config{}, nil, byRelay("relay-b")).expect(subReply(0))).
-			expect(subData(1000, clientData("client-a", 0, iaAddr("2001:db8:1::a", 3600, 7200), throughB)), // only the prefix is on the relay's link
+			// There are two messages, because only the prefix moves to the new relay's link.
+			expect(subData(1000, clientData("client-a", 0, iaAddr("2001:db8:1::a", 3600, 7200), throughB)),
 				subData(1000, clientData("client-a", 0, iaPrefix("2001:db8:1:a00::/56", 3600, 7200), throughB)))
 	})
 	t.Run("restricted to the old relay", func(t *testing.T) {

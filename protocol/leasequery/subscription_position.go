@@ -24,7 +24,8 @@ func (s *Subscription) takeView() {
 	s.filter.restrictor.forgetLink()
 	s.excerpt.isCurrent, s.links.knowsEnds = false, false
 	if s.missing != "" {
-		s.links.update(s.view, s.position, s.isMidClient) // further messages are about the links of this view
+		// DataMissing is already pending. Still update the links, because the later messages must use the links of this view.
+		s.links.update(s.view, s.position, s.isMidClient)
 		return
 	}
 	switch {

@@ -47,7 +47,7 @@ var (
 	everything = oro(optRelayData)
 )
 
-// relayAOn returns the chain of relay A if it names the link "one" or "two", and the relay data for that.
+// relayAOn returns a relay chain of relay A whose link-address is on the given link, "one" or "two". It also returns the matching OPTION_LQ_RELAY_DATA.
 func relayAOn(link string) (binding.Chain, []byte) {
 	address := map[string]string{"one": "2001:db8:1::1", "two": "2001:db8:2::1"}[link]
 	options := [][]byte{opt(optRelayID, []byte("relay-a")), opt(optRemoteID, u32(9), []byte("port-a"))}

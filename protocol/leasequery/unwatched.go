@@ -16,17 +16,20 @@ func markUnwatched(source string, hasClients bool) *refusal {
 	return refuse(s, "%s the source %s, so its newest leases may be missing", wording.Unwatched, source)
 }
 
-// findUnwatched returns a source that no agent watches, and that may have more leases for the query, or "". refused is the result of begin.
+// findUnwatched returns the name of a source that no agent watches and that may have more leases for the query. It returns "" if there is no such source.
+// The parameter refused is the result of s.begin.
 func (s *selection) findUnwatched(q *query, refused *refusal) string {
 	view, now := s.filter.view, s.filter.now
 	if view.IsWatched(now) {
 		return ""
 	}
 	byAddress := q.kind == dhcpv6.QueryByAddress
-	if byAddress && (s.isOpen || !canBeLeased(q.address)) { // an address has only one holder, so no other lease can be missing
+	// No lease can be missing if the address's lease was found, because an address has only one holder. The same is true if the address cannot be leased.
+	if byAddress && (s.isOpen || !canBeLeased(q.address)) {
 		return ""
 	}
-	var links []binding.LinkID // nil: all. An address outside every link may be in any server's pool of prefixes
+	// nil means all links. It is also used for an address outside every link, because that address may be in any server's pool of prefixes.
+	var links []binding.LinkID
 	switch {
 	case !q.link.IsUnspecified() && refused != nil:
 		links = []binding.LinkID{}

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// answerOf returns the messages of an answer, or nil for silence.
+// answerOf returns the messages with which the node answers a query. It returns nil if the node sends no answer.
 func answerOf(t *testing.T, n *node, over leasequery.Transport, message []byte) (messages [][]byte) {
 	t.Helper()
 	m, err := dhcpv6.ParseMessage(message)

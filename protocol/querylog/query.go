@@ -124,7 +124,7 @@ type Outcome struct {
 	DataMissing time.Time     // when a Running subscription last sent the status DataMissing (RFC 7653 8.4.1)
 }
 
-// lists reports whether a relay gets all of its leases by this query. Other queries are about one customer, or about the changes of a link.
+// lists reports whether this query asks for all leases of a relay. Other queries are about one customer, or about the changes of a link.
 func (q *Query) lists() bool {
 	return q.Type == dhcpv6.QueryByRelayID || (q.Type == dhcpv6.QueryByLinkAddress && !q.Narrowed)
 }

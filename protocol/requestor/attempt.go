@@ -42,13 +42,14 @@ type asker func(ctx context.Context, a *attempt) error
 
 func (a *attempt) ask(ctx context.Context) error {
 	err := a.race.exchange(ctx, a)
-	if isFinal(err) && a.race.config.Stream && !a.race.claim(a) { // the answer may be empty
+	// An answer without clients has not called claim yet. So call it here, to find out whether another attempt was chosen.
+	if isFinal(err) && a.race.config.Stream && !a.race.claim(a) {
 		return errSuperseded
 	}
 	return err
 }
 
-// isFinal reports whether an answer that has ended with err already has every lease that any server could give.
+// isFinal reports whether an answer that has ended with err is final, which means that no other server could give more leases.
 func isFinal(err error) bool { return err == nil || errors.Is(err, ErrUnwatched) }
 
 // found takes one message of the server's answer, and stores it. With Config.Stream it calls handOver instead: after the first call no

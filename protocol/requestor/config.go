@@ -89,8 +89,8 @@ type Config struct {
 	// answer is reported. If it returns an error, the attempt fails. duid points into the message, so copy it to keep it. Several goroutines
 	// may call Server at once. Nil accepts any server.
 	Server func(duid []byte) error
-	// BaseTime is an optional callback for the OPTION_LQ_BASE_TIME of each answer to a bulk query, also of one without a client or with
-	// the status NotConfigured. The answer may still fail. Several goroutines may call BaseTime at once.
+	// BaseTime is an optional callback that receives the OPTION_LQ_BASE_TIME of each answer to a bulk query. It is also called for an answer that has no
+	// clients, or has the status NotConfigured. The answer may still fail after the call. Several goroutines may call BaseTime at once.
 	BaseTime func(seconds uint32)
 	// Discarded is an optional callback for every discarded message, with the reason. A message is discarded if it belongs to another query or
 	// requestor, has no server-id (RFC 5007 4.2.2), or is not an answer. The query keeps waiting for a valid message. Several goroutines may

@@ -21,9 +21,9 @@ var (
 	// ErrPartialAnswer matches the *StatusError with which a Leasehold node that is cut off ends its answer. The node has sent the leases
 	// that it has, perhaps none. Others may be missing, and some may have ended.
 	ErrPartialAnswer = errors.New(wording.PartialAnswer)
-	// ErrUnwatched matches the *StatusError with which a Leasehold node ends an answer while no agent watches a DHCP server. The answer has all
-	// matching leases of the cluster, perhaps none, and no other node has more. But the cluster may lack leases, and may have leases that have
-	// ended.
+	// ErrUnwatched matches the *StatusError with which a Leasehold node ends an answer while no agent watches a DHCP server. The answer has all matching
+	// leases that the cluster has, perhaps none, so asking another node does not help. But the cluster's data may be out of date: new leases may be
+	// missing, and some of the returned leases may have ended.
 	ErrUnwatched = errors.New(wording.Unwatched)
 	// ErrProtocol means that the server's answer is malformed or violates the protocol. The connection is then unusable.
 	ErrProtocol = errors.New("malformed answer")
@@ -69,7 +69,7 @@ func (e *StatusError) Error() string {
 	return s + ": " + e.Text
 }
 
-// Is reports whether target is ErrPartialAnswer or ErrUnwatched, and the status ends such an answer.
+// Is makes errors.Is match ErrPartialAnswer or ErrUnwatched, if e is the status with which a node ends such an answer.
 func (e *StatusError) Is(target error) bool {
 	if strings.HasPrefix(e.Text, wording.Unwatched) {
 		return target == ErrUnwatched

@@ -100,7 +100,9 @@ func (x *exchange) check(m dhcpv6.Message) error {
 		x.conn.broken = true
 		return fmt.Errorf("query to %s: %w", x.conn.server, err)
 	}
-	if err := announcedPartial(m); errors.Is(err, ErrPartialAnswer) && !x.conn.config.AcceptPartial { // its leases would only hold up the next server
+	// The server has announced a partial answer, which the caller does not accept. Stop at once: reading its leases would only delay the query to the next
+	// server.
+	if err := announcedPartial(m); errors.Is(err, ErrPartialAnswer) && !x.conn.config.AcceptPartial {
 		x.conn.broken = true
 		return err
 	}
@@ -114,15 +116,16 @@ func (x *exchange) check(m dhcpv6.Message) error {
 	return err
 }
 
-// announcedPartial returns an error that matches ErrPartialAnswer or ErrUnwatched if the status Success of a message says that the answer is
-// partial. Otherwise it returns nil.
+// announcedPartial checks whether the message m has the status Success with a text that marks the answer as partial. If so, it returns an error that
+// matches ErrPartialAnswer or ErrUnwatched. Otherwise it returns nil.
 func announcedPartial(m dhcpv6.Message) error {
 	value, ok := m.Options.First(dhcpv6.OptionStatusCode)
 	if !ok {
 		return nil
 	}
 	if s, err := dhcpv6.ParseStatusCode(value); err == nil && s.Status == dhcpv6.StatusSuccess && strings.HasPrefix(s.Text, wording.PartialAnswer) {
-		if !strings.HasPrefix(s.Text, wording.Unwatched) { // callers get the same error, whatever the node's read.max_staleness is
+		// A node that is cut off sends Success or QueryTerminated, depending on its setting read.max_staleness. Give callers the same error in both cases.
+		if !strings.HasPrefix(s.Text, wording.Unwatched) {
 			s.Status = dhcpv6.StatusQueryTerminated
 		}
 		return &StatusError{Status: s.Status, Text: s.Text, Partial: m.Type == dhcpv6.MessageLeasequeryDone}

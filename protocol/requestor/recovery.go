@@ -86,7 +86,8 @@ func (r *recovery) run(ctx context.Context) error {
 	}()
 	w := r.subscription.watcher
 	r.base = r.since
-	var unwatched error // such an answer adds bindings, but cannot show which have ended
+	// unwatched is set if an answer ends with ErrUnwatched. Such an answer can add bindings, but cannot show which bindings have ended.
+	var unwatched error
 	for i, q := range w.query.recovery() {
 		r.asking = min(i+1, len(w.query.Recover))
 		if err := r.ask(ctx, q, w.query.Strict); errors.Is(err, ErrUnwatched) {

@@ -35,7 +35,7 @@ type Answer struct {
 	began  binding.Time // leases are in force if they were so then
 	now    binding.Time // times in the messages count from it
 	late   bool         // whether the view is older than leaseview.FreshFor
-	newest proof.View   // only within a call of Run or Next
+	newest proof.View   // the node's newest state, which takeNewest fetches; it is held only during one call of Run or Next
 
 	walk   leaseview.Walk // over the leases
 	entry  int            // the next one of walk.Client
@@ -75,14 +75,15 @@ func Begin(ctx context.Context, e *leasequery.Engine, r Request) (*Answer, error
 	} else if a.query.shown.has(dhcpv4.OptionBaseTime) { // a requestor asks for later changes with this time: it must not be after the view's
 		a.now = view.Clock()
 	}
-	if a.query.kind == leasequery.QueryForAll && alone == nil { // a node that is cut off cannot know that an address is free
+	if a.query.kind == leasequery.QueryForAll && alone == nil { // list free addresses only if the node is not cut off; a node that is cut off cannot know them
 		a.pools = a.view.AppendPools(nil)
 	}
 	a.walk.Begin(a.view, a.query.selection)
 	return a, nil
 }
 
-// provenView returns a view with everything that the agents have found in a look after the query came. The second result is as in partial.BestView.
+// provenView asks the agents for a look, and then returns a view that includes everything they have found. The second result is the same view if the
+// answer is partial, and nil otherwise (see partial.BestView).
 func (a *Answer) provenView(ctx context.Context) (proof.View, partial.View, evidence, error) {
 	view, alone, err := partial.BestView(ctx, a.engine.State(), partial.StreamPatience)
 	if err != nil || alone != nil {
@@ -91,7 +92,8 @@ func (a *Answer) provenView(ctx context.Context) (proof.View, partial.View, evid
 	view.Release()
 	asking, cancel := context.WithTimeout(ctx, 2*proofWait)
 	defer cancel()
-	e, _ := gather(asking, a.engine, []proof.Key{a.query.ownKey()}, proofWait) // without a proof the answer ends with QueryTerminated
+	// The error can be ignored: if there is no proof, the answer ends with QueryTerminated.
+	e, _ := gather(asking, a.engine, []proof.Key{a.query.ownKey()}, proofWait)
 	view, alone, err = partial.BestView(ctx, a.engine.State(), partial.StreamPatience)
 	return view, alone, e, err
 }
@@ -106,7 +108,8 @@ func (a *Answer) lastDoubt() Refusal {
 	case a.claimed && a.leases == 0:
 		return inDoubt(doubtSource)
 	}
-	// Behind a large relay, some release has always yet to reach the other server. That forbids only the answer "no lease".
+	// A lease that has ended at only one server of a pair puts the answer in doubt only if the answer has no leases. Otherwise a large relay would never
+	// get a complete answer, because some release is always still on its way to the other server.
 	lacks := func(duid []byte, e *binding.Entry) bool {
 		return (e.State == binding.Active || a.leases == 0) && a.query.matches(duid, e)
 	}
@@ -159,7 +162,7 @@ func (a *Answer) done(dst []byte) ([]byte, error) {
 	}
 	a.ended = true
 	dst = begin(dst, &a.query.header, dhcpv4.MessageLeasequeryDone, a.server)
-	if a.view != nil { // also an empty answer tells the requestor from when to ask next
+	if a.view != nil { // even an empty answer has a base time, which the requestor uses as the start of its next query
 		dst = a.query.appendSeconds(dst, dhcpv4.OptionBaseTime, uint32(a.now.Seconds()))
 	}
 	return endWith(dst, a.status.Status, a.status.Text), nil

@@ -79,7 +79,8 @@ func stateAfter(e *binding.Entry) dhcpv4.State {
 
 // appendUnassigned appends DHCPLEASEUNASSIGNED, unless the address is in doubt, or the newest state has a lease of it.
 func (a *Answer) appendUnassigned(dst []byte, address netip.Addr, f freed) []byte {
-	if vacancy, _ := a.view.JudgeAddress(a.proof, address, f.holder, a.began); vacancy != binding.Free { // lastDoubt finds the doubt, too
+	// An address in doubt can simply be skipped here. lastDoubt finds the same doubt, and reports it at the end of the answer.
+	if vacancy, _ := a.view.JudgeAddress(a.proof, address, f.holder, a.began); vacancy != binding.Free {
 		return dst
 	}
 	if a.late || a.newest != nil {

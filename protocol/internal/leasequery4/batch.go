@@ -19,11 +19,11 @@ import (
 // again and again: Open, any number of Answer, Close. Only one goroutine at a time may use it.
 type Batch struct {
 	engine   *leasequery.Engine
-	view     proof.View // nil when there is none
+	view     proof.View // nil while the batch has no view
 	alone    bool
 	now      binding.Time
 	evidence evidence
-	matches  func(duid []byte, e *binding.Entry) bool // query.matches, bound once so that no answer allocates
+	matches  func(duid []byte, e *binding.Entry) bool // the method value query.matches; it is created once, so that answers do not allocate
 	query    query
 	sight    sight
 	walk     leaseview.Walk

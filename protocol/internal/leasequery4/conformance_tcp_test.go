@@ -59,7 +59,8 @@ func TestRFC6926AllAddresses(t *testing.T) {
 	w.state("away", false, subnet("192.0.2.0/24", "192.0.2.8/30"), grant("192.0.2.9", 1, binding.Lease4{HardwareAddress: mac(4)}))
 	n := serve(w, anybody)
 	all := forAll.with(opt(55, []byte{156}))
-	others := []string{"active 192.0.2.9 2", "unassigned 198.51.100.8 1", "unassigned 198.51.100.10 4", "unassigned 198.51.100.11 1", "unassigned 203.0.113.8 1", "unassigned 203.0.113.9 5", "done 2"} // the other source is in doubt
+	// The source "away" is in doubt, so its free addresses are not listed.
+	others := []string{"active 192.0.2.9 2", "unassigned 198.51.100.8 1", "unassigned 198.51.100.10 4", "unassigned 198.51.100.11 1", "unassigned 203.0.113.8 1", "unassigned 203.0.113.9 5", "done 2"}
 	n.lists(all, append(others, "active 198.51.100.9 2", "active 198.51.100.200 2")...)
 	w.pass(3550 * time.Second)
 	n.lists(all, append(others, "unassigned 198.51.100.9 3")...)

@@ -32,7 +32,7 @@ func gather(ctx context.Context, engine *leasequery.Engine, keys []proof.Key, wa
 	return e, err
 }
 
-// key returns what the agents must look for. The value is valid as long as the query.
+// key returns the address or client that the agents must look for. The key's Value may point into the query, so it is valid only as long as the query.
 func (q *query) key() proof.Key {
 	switch q.kind {
 	case dhcpv6.QueryByAddress:
@@ -45,7 +45,7 @@ func (q *query) key() proof.Key {
 	return proof.Key{}
 }
 
-// ownKey is key with a copy of the value, for a look that may outlive the query.
+// ownKey is like the method key, but copies the Value. Use it for a look that may continue after the query has ended.
 func (q *query) ownKey() proof.Key {
 	key := q.key()
 	key.Value = bytes.Clone(key.Value)

@@ -39,7 +39,7 @@ type world struct {
 	now    atomic.Int64
 	cutOff atomic.Bool
 	alone  atomic.Bool
-	agent  *agent // nil: no agent looks
+	agent  *agent // nil if the test has no agent
 }
 
 func newWorld(t testing.TB) *world {
@@ -77,7 +77,8 @@ func (w *world) put(source string, changes ...binding.Change) *world {
 	return w
 }
 
-// state makes a full statement. That of a command leaves no doubt; that of an agent does, because it does not look.
+// state makes a resync of the source with the given changes. If command is true, the resync comes from a command, and the source is not in doubt
+// afterwards. Otherwise it comes from an agent, and the source is in doubt because that agent does not look.
 func (w *world) state(source string, command bool, changes ...binding.Change) *world {
 	w.t.Helper()
 	w.BeginStatement(w.next(), w.Now(), source, store.Statement{Epoch: 1, Once: command, All: command, IPv4: true})

@@ -1,4 +1,4 @@
-// Package leaseview has what the engines for DHCPv6 and DHCPv4 share when they read a view.
+// Package leaseview has the code for reading a view that the DHCPv6 and DHCPv4 query engines share.
 package leaseview
 
 import (

@@ -119,7 +119,7 @@ func (s *State) Latest() proof.View {
 	return s.takeView()
 }
 
-// takeView is called with mu held.
+// takeView returns a snapshot of the state, and counts it as an open view. The caller must hold s.mu.
 func (s *State) takeView() *View {
 	s.open++
 	return &View{View: s.empty.View(), state: s, links: s.links, bindings: s.bindings, clock: s.clock}

@@ -8,7 +8,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
-// View is a snapshot of a test State. It finds links and bindings itself. All other methods are those of an empty store.
+// View is a snapshot of a test State. It implements the methods that find links and bindings. All other methods come from an embedded view of an empty
+// store.
 type View struct {
 	*store.View
 
@@ -127,7 +128,7 @@ func (v *View) FindDelegated(a netip.Addr) (key binding.Key, link binding.LinkID
 // Select returns a cursor over the clients that match the query.
 func (v *View) Select(q binding.Query) binding.Cursor { return &cursor{view: v, query: q} }
 
-// Reselect is Select.
+// Reselect ignores the old cursor, and returns the result of Select.
 func (v *View) Reselect(_ binding.Cursor, q binding.Query) binding.Cursor { return v.Select(q) }
 
 // Release marks the view as released. A second call panics.
