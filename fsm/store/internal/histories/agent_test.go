@@ -9,14 +9,15 @@ import (
 
 const (
 	databaseID = 77
-	dataAge    = 5000       // in seconds: older than any lease
-	keaEndLag  = 5 * second // Kea does not write when a lease has ended, so its agent dates the end this long after the last transaction
+	dataAge    = 5000 // the age of a server's data, in seconds; it is greater than the age of any lease
+	// Kea does not record when a lease has ended. So its agent dates the end keaEndLag after the lease's last transaction.
+	keaEndLag = 5 * second
 )
 
 // agent reports the data of one server.
 type agent struct {
 	runs   bool
-	isCut  bool // it cannot reach the cluster, and keeps its reports
+	isCut  bool // the agent cannot reach the cluster, and queues its reports
 	epoch  uint64
 	memory uint64
 }
@@ -31,14 +32,16 @@ func (w *world) send(s *server, c call) {
 
 func (w *world) startAgent(s *server) {
 	number := w.nextNumber()
-	if w.layout != database && w.oneIn(2) { // it cannot work the former memory out. A database tells it
+	// A restarted agent sometimes cannot work out the server's former memory number, and then takes a new one. With a database, the agent always gets the
+	// former number from the database.
+	if w.layout != database && w.oneIn(2) {
 		s.memory = number
 	}
 	s.runs, s.epoch = true, ingestv1.AgentEpoch(number<<16)
 	w.resync(s)
 }
 
-// report sends a lease or an end of the judged address.
+// report lets the agent of s send l, which is a lease or an end of the address under test. A lease that has expired is not sent.
 func (w *world) report(s *server, l lease) {
 	switch {
 	case l.ended != 0:
@@ -52,13 +55,15 @@ func (w *world) report(s *server, l lease) {
 	}
 }
 
-// reportBystander sends a lease of another address that never changes. It shows the store that a server has kept its data.
+// reportBystander sends the bystander: a lease that never changes, of an address other than the one under test. The bystander shows the store that the
+// server has not lost its data.
 func (w *world) reportBystander(s *server) {
 	l := lease{client: 9, port: 9, stamp: int64(began/second) - 500, valid: 4000}
 	w.send(s, call{verb: applyChange, change: w.family.upsert(bystanderHost, l, s.date(l.stamp))})
 }
 
-// date converts a time in the server's data to cluster time. The agent knows only the age, by the present clock of its server.
+// date converts a time in the server's data to cluster time. An agent knows only how long ago that time was, measured by the server's current clock. So
+// date subtracts the current offset of that clock.
 func (s *server) date(seconds int64) binding.Time { return binding.Time(seconds-s.offset) * second }
 
 func (w *world) dateEnd(s *server, l lease) binding.Time {
@@ -68,7 +73,7 @@ func (w *world) dateEnd(s *server, l lease) binding.Time {
 	return min(w.now, s.date(l.stamp)+keaEndLag)
 }
 
-// resync sends all that the server has.
+// resync lets the agent of s send a full resync, with all the leases and ends in the server's data.
 func (w *world) resync(s *server) {
 	begin := store.Statement{Epoch: s.epoch, Agent: agentName(s.number), Memory: s.memory, Links: true, IPv4: w.family == ipv4}
 	w.send(s, call{verb: beginResync, begin: begin})
@@ -80,7 +85,8 @@ func (w *world) resync(s *server) {
 		end.DataAge = dataAge
 		w.reportBystander(s)
 	}
-	if w.layout == database || w.oneIn(3) { // a table has no history, and a lease file is cleaned up at times
+	// Forget the ends of earlier leases. A database table never keeps them, and a lease file loses them whenever it is cleaned up.
+	if w.layout == database || w.oneIn(3) {
 		s.dropHistory()
 	}
 	if w.software != dhcpd && s.earlier.client != s.has.client {
@@ -97,7 +103,7 @@ func (d *disk) dropHistory() {
 	}
 }
 
-// look tells the cluster that it has all leases of a server.
+// look lets the agent of s send a look: a proof that the cluster has all the leases that the server has at this time.
 func (w *world) look(s *server) {
 	asksServer := w.software != dhcpd && w.layout != database
 	if asksServer && !s.isUp {

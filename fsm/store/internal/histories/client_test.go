@@ -2,14 +2,15 @@ package histories
 
 import "github.com/leasehold/leasehold/fsm/binding"
 
-// The steps of clients. Those with a result report whether they were possible.
+// This file has the steps that clients take in a history. A step that returns a bool reports whether the step was possible.
 
 const (
 	clientCount = 3
 	portCount   = 3
 )
 
-// pickClient returns a client that uses the address, or one that does not. If there is no such client, it returns any.
+// pickClient returns a random client that uses the address if isUser is true, or one that does not use it if isUser is false. If there is no such client,
+// it returns any client.
 func (w *world) pickClient(isUser bool) int {
 	client := 1 + w.random.IntN(clientCount)
 	for _, i := range w.random.Perm(clientCount) {
@@ -27,7 +28,7 @@ func (w *world) uses(client int) bool {
 
 func (w *world) refuses(s *server, client int) bool { return w.isLeased(s) && s.has.client != client }
 
-// isServing reports whether a client uses the address, and can reach a server that has its lease.
+// isServing reports whether the client uses the address, and the server s is up and has that client's lease.
 func (w *world) isServing(s *server, client int) bool {
 	return s.isUp && w.uses(client) && w.isLeased(s) && s.has.client == client
 }
@@ -41,18 +42,19 @@ func (w *world) tell(a act) {
 	w.record(event{act: &a})
 }
 
-// give lets a server write a lease for the client that is at a port.
+// give lets the server s store the lease l, and logs that the client got it. The parameter port is where the client really is, which may differ from the
+// port in l.
 func (w *world) give(s *server, l lease, port int) {
 	until := w.now + binding.Time(l.valid)*second
 	w.tell(act{client: l.client, does: leases, port: port, storedPort: l.port, stamp: l.stamp, until: until})
 	w.commit(s, l)
 }
 
-// grant answers a request that came through a relay.
+// grant lets the server s give a lease to the client, whose request came through the given relay port.
 func (w *world) grant(s *server, client, port int) {
 	l := lease{client: client, port: port, stamp: w.clock(s), valid: w.valid}
 	if w.software == dhcpd && s.has.client != client {
-		l.valid /= 2 // failover keeps a first lease short
+		l.valid /= 2 // with failover, dhcpd gives a new client a short first lease
 	}
 	w.give(s, l, port)
 }
@@ -97,7 +99,7 @@ func (w *world) renewByUnicast(s *server, client int) bool {
 	return true
 }
 
-// giveBack ends the lease l, at the wish of its client.
+// giveBack lets the client end its lease l at the server s, by a release or a decline. The parameter how is the state that the server stores.
 func (w *world) giveBack(s *server, l lease, how binding.State) {
 	l.ended, l.how = w.clock(s), how
 	w.tell(act{client: l.client, does: releases})
@@ -116,13 +118,14 @@ func (w *world) release(s *server, client int) bool {
 	return true
 }
 
-// decline leaves out the time for which servers keep a declined address back: the next step may grant it.
+// decline lets the client decline the address at the server s. Real servers then block the address for a while. The model does not, so the next step may
+// grant the address again.
 func (w *world) decline(s *server, client int) bool {
 	if !w.isServing(s, client) {
 		return false
 	}
 	l := s.has
-	if w.software != dhcpd { // for Kea it is a transaction, which erases the client
+	if w.software != dhcpd { // Kea treats a decline as a new transaction, and erases the client from the lease
 		l.stamp, l.isNameless = w.clock(s), true
 	}
 	w.giveBack(s, l, binding.Declined)

@@ -8,7 +8,8 @@ import (
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
-// TestCounts plays the same histories at both levels, and counts those with each fault. Its seeds are fixed, because a count is a matter of chance.
+// TestCounts plays the same histories at both format levels, and counts for each fault how many histories have it. The seeds are fixed, because with
+// random seeds the counts would vary from run to run.
 func TestCounts(t *testing.T) {
 	slowtest.Skip(t)
 	var results table
@@ -58,7 +59,7 @@ func playMix(t *testing.T, g group, m mix) []verdicts {
 	return all
 }
 
-// checkMix checks the faults that no history of a mix may have.
+// checkMix fails the test if the new level has a fault that is forbidden in every history of the mix m.
 func checkMix(t *testing.T, g group, m mix, counts tally) {
 	t.Helper()
 	forbidden := []fault{badSnapshot, badRestart}
@@ -72,7 +73,8 @@ func checkMix(t *testing.T, g group, m mix, counts tally) {
 	}
 }
 
-// checkGains checks that the new level is worth having. That shows only in the sum of all mixes.
+// checkGains checks that the new level is better than the old one: it ends far fewer leases that are in use, and gives no more needless warnings. The gain
+// shows only in the sum of all mixes, so the check is skipped with -mix or -show.
 func checkGains(t *testing.T, name string, sum tally) {
 	t.Helper()
 	if *mixFlag != "" || *showFlag {

@@ -2,13 +2,13 @@ package histories
 
 import "github.com/leasehold/leasehold/fsm/binding"
 
-// lines carries the calls of the agents to the cluster. Those of one agent stay in order.
+// lines models the connections from the two agents to the cluster. A connection may delay the calls of its agent, but keeps their order.
 type lines struct {
 	waiting [2][]*call
 	arrived []event
 }
 
-// deliver returns the events of a log as the cluster gets them.
+// deliver returns the events of a log in the order in which the cluster gets them. The calls of an agent that is cut off arrive late.
 func deliver(log []event) []event {
 	var l lines
 	for _, e := range log {
@@ -17,8 +17,8 @@ func deliver(log []event) []event {
 	return l.arrived
 }
 
-// deliverLate is like deliver, but holds the reports of both agents back, from a third of the log until shortly before its end. Then next
-// says again and again whose report arrives.
+// deliverLate is like deliver, but also delays the reports of both agents, from a third of the log until shortly before its end. The delayed reports then
+// arrive one by one. Each call of the function next returns the server whose report arrives first.
 func deliverLate(log []event, next func() int) []event {
 	var l lines
 	due := log[len(log)-1].now - 8*second
@@ -38,7 +38,7 @@ func (l *lines) carry(e event, isLate bool) {
 		return
 	}
 	mustWait := c.isHeld || isLate
-	if mustWait && c.verb == recordLook { // a look is not kept: the next one says more
+	if mustWait && c.verb == recordLook { // a look is dropped instead of queued, because the next look replaces it
 		return
 	}
 	l.waiting[c.server] = append(l.waiting[c.server], c)

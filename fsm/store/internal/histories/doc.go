@@ -1,10 +1,11 @@
-// Package histories tests the store's answers against what is true. It has only tests, and they use only the exported API of package store.
+// Package histories tests the store's answers against what the clients really did. It has only tests, and they use only the exported API of package store.
 //
-// A model draws the history of one address from a seed. Three clients get, renew and release the address, at one DHCP server or two. Meanwhile
-// servers stop, lose contact, are restored or get wrong clocks, and their agents stop or cannot deliver. A judge gives what the agents report
-// to a store of each format level, and compares its answers with what the clients have done.
+// A model generates a random history of one address from a seed. Three clients get, renew and release the address, at one DHCP server or two. Meanwhile
+// servers stop, lose contact, are restored or get wrong clocks, and their agents stop or cannot reach the cluster. A judge applies the agents' reports to
+// one store of each format level, and compares the answers of each store with what the clients have done.
 //
-// No store is right in every history, because two histories may have the same reports and different truths. So rules are judged by counts:
+// No store can be right in every history, because two different histories may produce the same reports. So the rules of a level are judged by counting the
+// histories in which they give a wrong answer:
 //
 //	go test -v -run TestCounts -args -first 100000 -n 700          the table of faults
 //	go test -v -run TestCounts -args -group basic -mix 34          a part of it

@@ -7,19 +7,20 @@ import (
 
 const (
 	stepsPerHistory = 12
-	maxTries        = 1000 // a history may reach a state in which no step is possible
+	maxTries        = 1000 // limits the attempts to find a step, because a history may reach a state in which no step is possible
 )
 
-// history is all that has happened in a world, before the lines to the cluster have delayed any of it.
+// history is the log of all that has happened in a world. The agents' calls are in the order in which they were made; deliver adds the delays.
 type history struct {
 	kind   kind
 	log    []event
-	mended int // the length of the log when all was mended
+	mended int // the length of the log after world.mend had ended all outages, splits and clock errors
 }
 
-// draw returns the history of a seed. After its steps all is mended, and then the client renews, if there is exactly one.
+// draw generates the random history for a seed. After the random steps, all outages, splits and clock errors end. If exactly one client then uses the
+// address, that client renews its lease.
 func draw(seed uint64, k kind, steps []string) history {
-	w := newWorld(seed, k, 160, 1000, 1000) // the short leases may run out
+	w := newWorld(seed, k, 160, 1000, 1000) // a lease of 160 seconds is short enough to expire during the history
 	w.mayGrantTwice = slices.Contains(steps, grantsTwice)
 	if slices.Contains(steps, beginsTwice) && len(w.servers) == 2 {
 		for i, step := range []string{"cut", "grant", "grant"} {
@@ -42,7 +43,7 @@ func draw(seed uint64, k kind, steps []string) history {
 	return history{k, w.log, mended}
 }
 
-// take does a step at a server, and reports whether it was possible.
+// take performs the named step at the server s, and notes it in the log. It reports whether the step was possible.
 func (w *world) take(step string, s *server) bool {
 	before := len(w.log)
 	if !w.try(step, s) {

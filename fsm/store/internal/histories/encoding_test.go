@@ -6,7 +6,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// The model has numbers for addresses, clients and ports. This file turns them into bindings, and back.
+// The model uses small numbers for addresses, clients and ports. This file converts those numbers to bindings, and back.
 
 const (
 	judgedHost    = 10
@@ -67,7 +67,7 @@ func (f family) end(l lease, at binding.Time) binding.Change {
 	return binding.Change{Event: binding.End, Reason: l.how, Binding: b}
 }
 
-// lastOctet returns the number of a client from its DUID, or of a port from its circuit-id; 0 if there is none.
+// lastOctet returns the last octet of id, or 0 if id is empty. That octet is the client's number in a DUID, and the port's number in a circuit-id.
 func lastOctet(id []byte) int {
 	if len(id) == 0 {
 		return 0

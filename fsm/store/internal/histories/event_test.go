@@ -8,7 +8,7 @@ import (
 
 const second binding.Time = 1000
 
-// event is one moment of a history. It has a call, an act, a sample or a note.
+// event is one entry in the log of a history. Exactly one of call, act, sample and note is set.
 type event struct {
 	now    binding.Time // the true time, which is also the cluster's
 	call   *call
@@ -17,14 +17,14 @@ type event struct {
 	note   string
 }
 
-// sample tells the judge to look at the answers.
+// sample tells the judge to check the answers of the stores. Its value says at which point of the history the check happens.
 type sample uint8
 
 const (
 	noSample      sample = iota
 	afterStep            // the reports of a step have had time to arrive
-	afterReport          // other reports are on their way, so only harm counts
-	afterLastStep        // all is mended, and the client has renewed
+	afterReport          // after a single report; more reports may follow, so only faults that cut a customer off are counted
+	afterLastStep        // after all outages have ended and the client has renewed its lease
 )
 
 // act is what a client has done.
@@ -32,9 +32,9 @@ type act struct {
 	client int
 	does   deed
 
-	// Of a lease:
-	port       int // where the client is
-	storedPort int // what the server has written; 0: no port
+	// The following fields are set only if the client gets a lease.
+	port       int // the port at which the client really is
+	storedPort int // the port that the server has stored in the lease, or 0 if it has stored none
 	stamp      int64
 	until      binding.Time
 }
@@ -47,15 +47,15 @@ const (
 	leaves   deed = "leaves, and no server knows"
 )
 
-// call is one write to the store. Its verb says which of the fields count.
+// call is one write to the store. Its verb decides which of the other fields are used.
 type call struct {
 	verb   verb
-	server int // the server that it is about, unless it is a tick
+	server int // the number of the server that the call is about; a tick does not use it
 	epoch  uint64
-	isHeld bool // the agent cannot reach the cluster at present
+	isHeld bool // the agent could not reach the cluster when it made the call, so the call is delayed
 
 	change binding.Change
-	lease  lease // what the change says, if it is about the judged address
+	lease  lease // the lease or end that the change reports; set only for the address under test
 	begin  store.Statement
 	end    store.StatementEnd
 	look   proof.Record

@@ -6,36 +6,37 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// fault is a way in which a store can be wrong. See truth.known for the known clients.
+// fault is a way in which a store can be wrong. In the comments below, a known client is a client that uses the address, and whose lease has been reported
+// to the store (see truth.known).
 type fault string
 
 const (
-	ended       fault = "ended"     // a known client's address has no lease (DHCPv6), or is called free (DHCPv4)
-	wrongClient fault = "client"    // the answer names a client that does not use the address, and a known one does
-	wrongPort   fault = "port"      // it has another port or none, although the right one was reported
-	denied      fault = "denied"    // DHCPv4: the second known client of the address gets "no lease"
-	withheld    fault = "withheld"  // DHCPv4: silence about a known client's address
-	unwarned    fault = "unwarned"  // there are two known clients, and no conflict is shown
-	unsettled   fault = "unsettled" // the lease is wrong after all is mended and its client has renewed
-	stale       fault = "stale"     // a released lease is answered, and all agents are current
-	staleAway   fault = "staleaway" // the same, while an agent is away
-	silence     fault = "silence"   // DHCPv4: silence about a released address, and all agents are current
-	alarm       fault = "alarm"     // a conflict is shown, and the address has never had two clients at once
-	badSnapshot fault = "snapshot"  // the last snapshot cannot be restored, or the restored store writes another
-	badRestart  fault = "restart"   // a restart from a snapshot has changed an answer, or the last snapshot
+	ended       fault = "ended"     // a known client uses the address, but the store has no lease (DHCPv6) or calls the address free (DHCPv4)
+	wrongClient fault = "client"    // the answer names a client that does not use the address, although a known client uses it
+	wrongPort   fault = "port"      // the answer has a wrong port or none, although the right port was reported
+	denied      fault = "denied"    // DHCPv4: two known clients use the address, and a query for the second one gets "no lease"
+	withheld    fault = "withheld"  // DHCPv4: a query for the address gets no answer, although a known client uses it
+	unwarned    fault = "unwarned"  // two known clients use the address, but no conflict is shown
+	unsettled   fault = "unsettled" // the answer is still wrong after all outages have ended and the client has renewed
+	stale       fault = "stale"     // the answer has a released lease, although all agents are up to date
+	staleAway   fault = "staleaway" // the answer has a released lease, while an agent is down or cut off
+	silence     fault = "silence"   // DHCPv4: a query for a released address gets no answer, although all agents are up to date
+	alarm       fault = "alarm"     // a conflict is shown, although the address has never had two clients at once
+	badSnapshot fault = "snapshot"  // the last snapshot cannot be restored, or the restored store writes a different snapshot
+	badRestart  fault = "restart"   // a store that restarted from a snapshot gives a different answer, or writes a different last snapshot
 )
 
 func allFaults() []fault {
 	return []fault{ended, wrongClient, wrongPort, denied, withheld, unwarned, unsettled, stale, staleAway, silence, alarm, badSnapshot, badRestart}
 }
 
-// hearing is one look at the answer of one store.
+// hearing is one check of one store's answer against the truth. It collects the faults that the check finds.
 type hearing struct {
 	answer
 	subject   *subject
 	truth     *truth
 	now       binding.Time
-	isCurrent bool // see presence.isCurrent
+	isCurrent bool // all agents that are needed have recently proved that the cluster has their servers' data
 	found     []fault
 }
 
@@ -45,16 +46,16 @@ func (h *hearing) charge(f fault, isGuilty bool) {
 	}
 }
 
-// canProve reports whether the cluster gives negative answers at all.
+// canProve reports whether the cluster can answer "no lease" for any DHCPv4 address at all.
 func (h *hearing) canProve() bool { return h.isCurrent && !h.doubtsAll }
 
-// keepsQuiet reports whether routers get no answer if there is no lease.
+// keepsQuiet reports whether relays get no answer, instead of "no lease", if the store has no lease for the address. Only DHCPv4 can be silent.
 func (h *hearing) keepsQuiet() bool {
 	isInDoubt := h.isSilent || !h.canProve()
 	return h.subject.family == ipv4 && isInDoubt
 }
 
-// findHarm finds the faults that cut a customer off. They count even if they last only until the next report.
+// findHarm finds the faults that cut a customer off. These faults are counted even if the very next report corrects the answer.
 func (h *hearing) findHarm() {
 	known := h.truth.known(h.now)
 	if len(known) == 0 {
@@ -69,7 +70,8 @@ func (h *hearing) findHarm() {
 	}
 }
 
-// findLasting finds the faults that count only after the reports have had time to arrive.
+// findLasting finds the faults that are counted only if they remain after the reports have had time to arrive. The parameter warns says whether the store
+// shows a conflict for the address.
 func (h *hearing) findLasting(warns bool) {
 	known := h.truth.known(h.now)
 	h.charge(withheld, len(known) > 0 && h.client == 0 && h.keepsQuiet())

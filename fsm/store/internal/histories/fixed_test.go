@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
-// fixedHistory is a history whose right outcome is known. See follow for its script.
+// fixedHistory is a scripted history whose right outcome is known. The function follow describes the syntax of the script.
 type fixedHistory struct {
 	name   string
 	kinds  []kind
@@ -62,7 +62,8 @@ func fixedHistories() []fixedHistory {
 	}}
 }
 
-// TestFixedHistories plays each history with several seeds. None may do harm or warn needlessly at any time, and each must end right.
+// TestFixedHistories plays each scripted history with several seeds. At the new level, the store must never cut a customer off or warn needlessly, and its
+// last answer must be one of the wanted answers.
 func TestFixedHistories(t *testing.T) {
 	slowtest.Skip(t)
 	for _, h := range fixedHistories() {
@@ -87,7 +88,8 @@ func checkOutcome(t *testing.T, seed uint64, v verdict, want []answer) {
 	}
 	got := v.answer
 	if got.client != 0 {
-		got.doubtsAll = false // after a restore that is right, and it does not touch a lease
+		// Ignore the doubt about free addresses. That doubt is correct after a restore, and does not affect an answer that has a lease.
+		got.doubtsAll = false
 	}
 	if !slices.Contains(want, got) {
 		t.Fatalf("-first %d: level %d ends with %q, want one of %q", seed, newLevel, got, want)

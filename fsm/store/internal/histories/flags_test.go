@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// The flags follow -args, because go test has -n and -list of its own.
+// On the command line, these flags must come after -args, because go test has its own flags -n and -list.
 var (
 	firstFlag = flag.Uint64("first", 0, "the first seed (default: the test's own)")
 	countFlag = flag.Uint64("n", 0, "how many seeds to play of each group and mix (default: the test's own)")
@@ -21,10 +21,10 @@ var (
 	showFlag  = flag.Bool("show", false, "play only the first seed, and print its history")
 )
 
-// seeds returns the seeds to play. The flags overrule the arguments.
+// seeds returns count consecutive seeds, beginning with first. The flags -first and -n override these parameters, and -show selects only the first seed.
 func seeds(first, count uint64) []uint64 {
 	flag.Visit(func(f *flag.Flag) {
-		if f.Name == "first" { // 0 is a seed, too
+		if f.Name == "first" { // check whether the flag was given, because its default 0 is also a valid seed
 			first = *firstFlag
 		}
 	})
@@ -54,7 +54,7 @@ func chosenMixes(t *testing.T) []mix {
 	return chosen
 }
 
-// listedFault returns the fault of -list; it is empty without that flag.
+// listedFault returns the fault that the flag -list names, or "" if the flag was not given.
 func listedFault(t *testing.T) fault {
 	f := fault(*listFlag)
 	if f != "" && !slices.Contains(allFaults(), f) {
@@ -68,7 +68,7 @@ func flagsOf(g group, m mix, seed uint64) string {
 	return fmt.Sprintf("-group %s -mix %d -first %d", g.name, m.number, seed)
 }
 
-// transcriptFor prints a title and returns where the history goes. Without -show it returns nil.
+// transcriptFor prints the title, and returns the writer for the transcript of a history. Without the flag -show, it prints nothing and returns nil.
 func transcriptFor(t *testing.T, title ...any) io.Writer {
 	if !*showFlag {
 		return nil

@@ -8,17 +8,17 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// verdict is how one store has done in one history.
+// verdict is the result of one store in one history.
 type verdict struct {
 	faults map[fault]bool
-	answer answer // the last one
-	warns  bool   // at the end
+	answer answer // the store's last answer
+	warns  bool   // the store shows a conflict at the end of the history
 }
 
-// verdicts has those of the old and of the new level.
+// verdicts has the results of one history at the old and at the new format level.
 type verdicts struct{ old, new verdict }
 
-// judge plays one history to the store of each level.
+// judge applies one history to a store of each format level, and checks the answers of these stores.
 type judge struct {
 	truth      truth
 	presence   presence
@@ -26,17 +26,17 @@ type judge struct {
 	transcript transcript
 }
 
-// defendant is a store with its record.
+// defendant is a store under test, together with the faults that the judge has found in it so far.
 type defendant struct {
 	verdict
 	subject *subject
-	twin    *subject // the same store after a restart, if there was one. Both get all later calls
-	shown   string   // its last line in the transcript
+	twin    *subject // a second store, restored from a snapshot of subject, or nil before the restart; both stores get all later calls
+	shown   string   // the store's answer as it was last printed in the transcript
 }
 
 const noRestart = -1
 
-// drawRestart returns before which event the stores restart. They do so in one history of four.
+// drawRestart returns the index of a random event before which the stores restart. For three of four seeds, it returns noRestart instead.
 func drawRestart(seed uint64, events []event) int {
 	random := rand.New(rand.NewPCG(seed, 2))
 	if random.IntN(4) != 0 {
@@ -45,7 +45,8 @@ func drawRestart(seed uint64, events []event) int {
 	return random.IntN(len(events))
 }
 
-// play judges delivered events. It writes a transcript to out, unless that is nil.
+// play applies the events, as returned by deliver, to a store of each format level, and returns the verdicts. The stores restart before the event with the
+// index restartAt. If out is not nil, play writes a transcript to it.
 func play(k kind, events []event, restartAt int, out io.Writer) verdicts {
 	j := &judge{truth: truth{kind: k, users: map[int]*user{}}, presence: presence{kind: k}, transcript: transcript{out}}
 	for _, level := range []uint32{oldLevel, newLevel} {
@@ -111,7 +112,8 @@ func (j *judge) hear(d *defendant, when sample, now binding.Time) {
 	}
 	j.transcript.answer(d, h.found, now)
 
-	// Warnings are not compared: a store need not keep its list of conflicts in the snapshot.
+	// Compare only the answers of the store and its restarted twin. Their warnings may differ, because a store need not keep its list of conflicts in the
+	// snapshot.
 	if d.twin != nil && d.twin.answer() != d.answer {
 		j.convict(d, badRestart, fmt.Errorf("the restarted store says: %v", d.twin.answer()), now)
 	}
@@ -137,7 +139,7 @@ func (j *judge) checkSnapshots(d *defendant, now binding.Time) {
 	}
 }
 
-// convict records a fault if there is an error.
+// convict records the fault f for d if err is not nil.
 func (j *judge) convict(d *defendant, f fault, err error, now binding.Time) {
 	if err != nil {
 		d.faults[f] = true

@@ -2,12 +2,12 @@ package histories
 
 import "fmt"
 
-// software is a DHCP server program. They differ in what they write for a release, and in what they tell a partner.
+// software is a DHCP server program. The programs differ in what they store for a release, and in what they send to a partner.
 type software string
 
 const (
-	kea2  software = "kea2" // deletes a released lease
-	kea3  software = "kea3" // keeps it, in the state released
+	kea2  software = "kea2" // Kea 2 deletes a released lease
+	kea3  software = "kea3" // Kea 3 keeps a released lease, with the state "released"
 	dhcpd software = "dhcpd"
 )
 
@@ -17,8 +17,8 @@ type layout string
 const (
 	single     layout = "single"
 	pair       layout = "pair"     // each server has its own data, and updates its partner
-	database   layout = "database" // two servers share their data, and the agents of both read it
-	twoSources layout = "sources"  // a pair whose agents have different names for their source
+	database   layout = "database" // two servers share one database, and the agents of both servers read it
+	twoSources layout = "sources"  // like pair, but the two agents use different source names
 )
 
 type family int
@@ -28,7 +28,7 @@ const (
 	ipv6 family = 6
 )
 
-// kind is what stays the same throughout a history.
+// kind is the setup of a history, which no step changes.
 type kind struct {
 	layout   layout
 	software software
@@ -46,7 +46,8 @@ func (k kind) serverCount() int {
 	return 2
 }
 
-// sourceOf returns the name and the number of a server's source. The store numbers sources as they appear, and agents start in order.
+// sourceOf returns the name and the number of a server's source. The number is predictable, because the store numbers sources as they appear, and the
+// agents start in the order of their servers.
 func (k kind) sourceOf(server int) (string, uint16) {
 	if k.layout == twoSources {
 		return "dhcp-" + agentName(server), uint16(1 + server)
@@ -56,10 +57,10 @@ func (k kind) sourceOf(server int) (string, uint16) {
 
 func agentName(server int) string { return string(rune('a' + server)) }
 
-// keaKinds returns both versions of Kea in both families.
+// keaKinds returns the four kinds with the layout l and Kea: both versions of Kea, each with IPv4 and IPv6.
 func keaKinds(l layout) []kind {
 	return []kind{{l, kea2, ipv6}, {l, kea3, ipv6}, {l, kea2, ipv4}, {l, kea3, ipv4}}
 }
 
-// pairKinds returns every program that can have a partner. The failover of dhcpd is only for DHCPv4.
+// pairKinds returns a kind with the layout l for each program and family that supports a partner. The failover of dhcpd is only for DHCPv4.
 func pairKinds(l layout) []kind { return append(keaKinds(l), kind{l, dhcpd, ipv4}) }

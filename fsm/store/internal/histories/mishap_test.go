@@ -2,7 +2,7 @@ package histories
 
 import "github.com/leasehold/leasehold/fsm/binding"
 
-// The steps that happen to servers and agents. Those with a result report whether they were possible.
+// This file has the steps that happen to servers and agents in a history. A step that returns a bool reports whether the step was possible.
 
 func (w *world) toggleAgent(s *server) bool {
 	switch {
@@ -16,7 +16,7 @@ func (w *world) toggleAgent(s *server) bool {
 	return true
 }
 
-// toggleLine cuts or mends the line from an agent to the cluster.
+// toggleLine cuts or restores the connection from the agent of s to the cluster. The step is possible only while the agent runs.
 func (w *world) toggleLine(s *server) bool {
 	if s.runs {
 		s.isCut = !s.isCut
@@ -39,26 +39,26 @@ func (w *world) stop(s *server) {
 
 func (w *world) start(s *server) {
 	s.isUp, s.wasAlone = true, false
-	if w.layout != database { // its agent reads on, whether the server runs or not
+	if w.layout != database { // an agent that reads a database needs no resync, because a restart of the server does not affect it
 		s.memory = w.nextNumber()
 		w.resync(s)
 	}
 }
 
-// toggleClock makes a right clock wrong, and a wrong one right.
+// toggleClock gives the clock of s a random offset if the clock is right. Otherwise it corrects the clock.
 func (w *world) toggleClock(s *server) {
 	if s.offset == 0 {
 		s.offset = pick(w.random, []int64{-600, -40, -20, 20, 40, 600})
 	} else {
 		s.offset = 0
 	}
-	if s.isUp && w.layout != database { // the agent sees the step
+	if s.isUp && w.layout != database { // the agent notices that the clock has jumped, and makes a resync
 		s.memory = w.nextNumber()
 		w.resync(s)
 	}
 }
 
-// wipe lets an operator delete the lease at one server. Its partner keeps it, and the client goes on using it.
+// wipe lets an operator delete the lease at the server s only. The partner of s keeps the lease, and the client goes on using the address.
 func (w *world) wipe(s *server) bool {
 	isKeaPair := w.hasPartners() && w.software != dhcpd
 	if !isKeaPair || !s.isUp || !w.isLeased(s) || w.partner(s).has != s.has {
@@ -76,7 +76,7 @@ func (w *world) backUp() {
 	}
 }
 
-// restore restarts servers with the data of their backup, or without any.
+// restore restarts the servers with the data of their backups. If isEmpty is true, they restart without any data.
 func (w *world) restore(servers []*server, isEmpty bool) {
 	if w.layout == database {
 		w.restoreDatabase(isEmpty)
@@ -85,7 +85,7 @@ func (w *world) restore(servers []*server, isEmpty bool) {
 	for _, s := range servers {
 		w.stop(s)
 		s.goBack(isEmpty)
-		s.isAhead = w.oneIn(3) // the backup may be from a time without the partner
+		s.isAhead = w.oneIn(3) // the backup may contain a change that was never sent to the partner
 	}
 	for _, s := range servers {
 		w.start(s)

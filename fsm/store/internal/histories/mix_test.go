@@ -5,18 +5,20 @@ import (
 	"strings"
 )
 
-// mix is the steps from which a history is drawn. A step that it has several times is more likely.
+// mix is a list of steps, from which the steps of a history are chosen at random. A step that is listed several times is chosen more often.
 type mix struct {
-	number int // for the flag -mix
+	number int // selects the mix in the flag -mix
 	name   string
 	steps  string
-	isCalm bool // no address is given twice, no data is lost and all clocks are right: so no harm has an excuse
+	// isCalm says that no address is given twice, no data is lost and all clocks are right. In such a mix, the store must never give an answer that cuts a
+	// customer off.
+	isCalm bool
 }
 
-// These words of a mix change the whole history. When they are drawn as a step, nothing happens.
+// These words in the steps of a mix are options for the whole history. If one of them is chosen as a step, nothing happens.
 const (
 	grantsTwice = "twice"         // a server may grant an address that is in use
-	beginsTwice = "twice-at-once" // partners begin apart, and each grants the address
+	beginsTwice = "twice-at-once" // the partners begin without contact, and each of them grants the address
 )
 
 func mixes() []mix {
@@ -32,11 +34,12 @@ func mixes() []mix {
 	}
 }
 
-// group is kinds whose faults are counted together. What is new in the model gets a new group, so that the counts of the others stay comparable.
+// group is a set of kinds whose faults are counted together. Give a new feature of the model a new group, so that the counts of the existing groups stay
+// comparable with earlier runs.
 type group struct {
 	name      string
 	kinds     []kind
-	moreSteps string // added to each mix
+	moreSteps string // steps that are added to each mix in this group
 }
 
 const basicGroup = "basic"
@@ -52,7 +55,7 @@ func groups() []group {
 	}
 }
 
-// kindOf takes the kinds in turn, so that a range of seeds has equally many of each.
+// kindOf returns the kind for a seed. Consecutive seeds cycle through the group's kinds, so that each kind is played equally often.
 func (g group) kindOf(seed uint64) kind { return g.kinds[seed%uint64(len(g.kinds))] }
 
 func (g group) stepsOf(m mix) []string {

@@ -12,8 +12,11 @@ import (
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
-// TestOrderOfReportsDoesNotMatter lets both agents be late. Which of them reaches the cluster first is chance, so it must not decide the lease.
-// About two histories in a thousand still depend on it. testdata/known-orders.txt has those of the fixed seeds; -first plays others.
+// TestOrderOfReportsDoesNotMatter delays the reports of both agents, and then delivers them in several orders. In real life the order is a matter of
+// chance, so every order must result in the same lease.
+//
+// In about two of a thousand histories, the lease does depend on the order. testdata/known-orders.txt lists these histories for the fixed seeds. Use the
+// flag -first to play other seeds.
 func TestOrderOfReportsDoesNotMatter(t *testing.T) {
 	slowtest.Skip(t)
 	known, err := os.ReadFile("testdata/known-orders.txt")
@@ -53,7 +56,8 @@ func checkOrders(t *testing.T, g group, m mix, seeds []uint64, known []string) {
 	t.Logf("%s: the lease differs in %d/%d of %d histories, at level %d/%d", m.name, differOld, differNew, played, oldLevel, newLevel)
 }
 
-// playInOrders returns the last answers of the old and of the new level, for each order.
+// playInOrders plays the history h with four different orders of the delayed reports. It returns the last answer for each order, at the old and at the new
+// level.
 func playInOrders(t *testing.T, h history, seed uint64) (atOld, atNew []answer) {
 	random := rand.New(rand.NewPCG(seed, 1))
 	orders := []struct {
@@ -66,7 +70,7 @@ func playInOrders(t *testing.T, h history, seed uint64) (atOld, atNew []answer) 
 		{"mixed again", func() int { return random.IntN(2) }},
 	}
 	for _, order := range orders {
-		events := deliverLate(h.log[:h.mended], order.next) // the last renewal would hide a difference
+		events := deliverLate(h.log[:h.mended], order.next) // leave out the final renewal, which would hide a difference between the orders
 		v := play(h.kind, events, noRestart, transcriptFor(t, h.kind, order.name))
 		atOld = append(atOld, v.old.answer)
 		atNew = append(atNew, v.new.answer)

@@ -2,19 +2,19 @@ package histories
 
 import "github.com/leasehold/leasehold/fsm/binding"
 
-// maxSkew is by how many seconds the clocks of partners may differ. Beyond that they refuse to work together.
+// maxSkew is the largest difference between the clocks of two partners, in seconds. With a larger difference, they refuse to work together.
 const maxSkew = 60
 
 func (w *world) partner(s *server) *server { return w.servers[1-s.number] }
 
-// update stores at a server what its partner has sent.
+// update lets the server s store l, which is a lease or an end that its partner has sent.
 func (w *world) update(s *server, l lease) {
 	switch {
-	case w.software == dhcpd && l.ended == 0 && !l.isCopy: // the copy lacks option 82, and is dated a second early
+	case w.software == dhcpd && l.ended == 0 && !l.isCopy: // dhcpd's copy of a partner's lease has no option 82, and is dated a second earlier
 		l.isCopy, l.port = true, 0
 		l.stamp--
 		l.valid++
-	case l.how == binding.Deleted: // Kea 2 deletes whichever lease it has
+	case l.how == binding.Deleted: // Kea 2 deletes the lease that it has for the address, even that of another client
 		if !w.isLeased(s) {
 			return
 		}
@@ -25,7 +25,8 @@ func (w *world) update(s *server, l lease) {
 	w.write(s, l)
 }
 
-// connect lets partners meet or part, after anything that may have changed whether they can work together.
+// connect works out whether the partners can work together, and handles a loss or a return of their contact. Call it after any step that may affect the
+// contact.
 func (w *world) connect() {
 	if !w.hasPartners() {
 		return
@@ -42,9 +43,10 @@ func (w *world) connect() {
 	}
 }
 
-// meet lets partners catch up with each other.
+// meet lets two partners that have regained contact exchange the changes that they have missed.
 func (w *world) meet() {
-	wasBrief := w.servers[0].wasAlone && w.servers[1].wasAlone && w.oneIn(4) // neither Kea has given its partner up
+	// Sometimes the split was so brief that neither Kea has declared its partner down. Then neither Kea fetches the other's leases.
+	wasBrief := w.servers[0].wasAlone && w.servers[1].wasAlone && w.oneIn(4)
 	for _, s := range w.servers {
 		if w.software == dhcpd {
 			w.catchUpDHCPD(s)
@@ -58,13 +60,13 @@ func (w *world) meet() {
 	}
 	for _, s := range w.servers {
 		s.wasAlone, s.isAhead = false, false
-		if w.software != dhcpd && w.oneIn(2) { // an agent that uses Kea's commands then lists all leases
+		if w.software != dhcpd && w.oneIn(2) { // an agent that reads Kea through its commands makes a resync when the partners meet
 			w.resync(s)
 		}
 	}
 }
 
-// catchUpDHCPD takes what the partner has not sent yet. If both have changed the lease, the later change wins.
+// catchUpDHCPD lets the dhcpd s receive the change that its partner has not sent yet. If both have changed the lease, the later change wins.
 func (w *world) catchUpDHCPD(s *server) {
 	from := w.partner(s)
 	isLater := max(from.has.stamp, from.has.ended) > max(s.has.stamp, s.has.ended)
@@ -77,10 +79,10 @@ func (w *world) catchUpDHCPD(s *server) {
 	}
 }
 
-// catchUpKea fetches the partner's lease if that is newer. Kea learns nothing of a deletion.
+// catchUpKea lets the Kea s fetch its partner's lease, if that lease is newer or s has deleted its own. A deletion at the partner is not fetched.
 func (w *world) catchUpKea(s *server) {
 	from := w.partner(s)
-	if s.wasAlone && !from.wasAlone { // only the server that was down fetches
+	if s.wasAlone && !from.wasAlone { // s kept running while its partner was down, so only the partner fetches
 		return
 	}
 	isListed := from.has.client != 0 && from.has.how != binding.Deleted

@@ -5,10 +5,10 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// recentLook is how old the look of an agent may be that still counts as present.
+// recentLook is the maximum age of an agent's newest look. With an older look, the agent counts as absent.
 const recentLook = 3 * second
 
-// presence follows which agents the cluster hears from. It does not ask the store, so all levels are judged alike.
+// presence tracks which agents are in contact with the cluster. It does not ask the store, so that all format levels are judged by the same standard.
 type presence struct {
 	kind
 	looks         [2]proof.Record
@@ -30,7 +30,8 @@ func (p *presence) note(c *call) {
 	}
 }
 
-// isCurrent reports whether the cluster has all that the servers have. Otherwise it proves no DHCPv4 address free, whatever the store says.
+// isCurrent reports whether recent looks prove that the cluster has all the data of the servers. Without that proof, a real cluster calls no DHCPv4
+// address free, whatever its store says.
 func (p *presence) isCurrent(now binding.Time) bool {
 	present, absent := 0, 0
 	for server := range p.serverCount() {
@@ -42,6 +43,6 @@ func (p *presence) isCurrent(now binding.Time) bool {
 			absent++
 		}
 	}
-	isCovered := absent == 0 || p.layout == database // there one agent reads all
+	isCovered := absent == 0 || p.layout == database // with a shared database, one agent is enough to read all leases
 	return present > 0 && isCovered
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// follow returns the log of a script. The seed chooses what the model leaves to chance.
+// follow runs a script in a new world, and returns the log. The seed decides the random choices of the model. It panics if a step is not possible.
 //
-// Commas separate the steps. A step is a word and a server, perhaps with a client and its port: "grant a12" lets server a grant the address to
-// client 1 at port 2. It panics if a step is not possible.
+// Commas separate the steps. A step is a word and a server, perhaps with a client and its port: "grant a12" lets server a grant the address to client 1 at
+// port 2.
 func follow(seed uint64, k kind, script string) []event {
 	w := newWorld(seed, k, 1000)
 	for step := range strings.SplitSeq(script, ", ") {
@@ -37,9 +37,9 @@ func (w *world) obey(word, args string) bool {
 		return w.release(s, digit(1))
 	case "unicast":
 		return w.renewByUnicast(s, digit(1))
-	case "named-decline": // unlike the step decline at Kea, its report has the client
+	case "named-decline": // the report of this decline names the client; with the step "decline", Kea erases the client
 		w.giveBack(s, s.has, binding.Declined)
-	case "behind": // no agent sees this step of the clock
+	case "behind": // the server's clock jumps back, and its agent does not notice the jump
 		s.offset = -600
 	case "maintenance":
 		w.record(event{call: &call{verb: beginMaintenance, server: s.number}})

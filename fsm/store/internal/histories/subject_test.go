@@ -26,13 +26,13 @@ type subject struct {
 	looks *proof.Set
 }
 
-// answer is what a store tells routers about the judged address.
+// answer is what a store tells relays about the address under test.
 type answer struct {
-	client, port int // 0: none
+	client, port int // each is 0 if the answer has none
 
-	// Only of DHCPv4:
-	isSilent  bool // the address has no lease, and is not called free
-	doubtsAll bool // not even an address that never had a lease is called free
+	// The following fields are used only for DHCPv4.
+	isSilent  bool // a query for the address gets no answer: neither a lease nor "no lease"
+	doubtsAll bool // the store calls no address free, not even one that never had a lease
 }
 
 func newSubject(k kind, level uint32) *subject {
@@ -44,7 +44,8 @@ func newSubject(k kind, level uint32) *subject {
 	return s
 }
 
-// freshLooks returns a proof from every agent. With it, any doubt comes from the store's state. The judge knows itself which agents are away.
+// freshLooks returns a set with a fresh look from every agent. The judge passes this set to its queries, so that any doubt in an answer comes from the
+// store's state, and not from an absent agent. The judge tracks absent agents separately, in presence.
 func freshLooks(k kind) *proof.Set {
 	set := &proof.Set{Looks: map[string][]proof.Look{}}
 	for server := range k.serverCount() {
@@ -64,7 +65,7 @@ func (s *subject) apply(c *call, now binding.Time) {
 	switch c.verb {
 	case applyChange:
 		change := c.change
-		change.Binding.LastTransaction = min(change.Binding.LastTransaction, now) // agents send ages, and none is negative
+		change.Binding.LastTransaction = min(change.Binding.LastTransaction, now) // real agents send ages, which are never negative
 		s.store.Apply(store.Batch{Index: s.index, Clock: now, Source: source, Epoch: c.epoch, Changes: []binding.Change{change}})
 	case beginResync:
 		s.store.BeginStatement(s.index, now, source, c.begin)
@@ -103,7 +104,7 @@ func (s *subject) findLease(v *store.View) answer {
 				continue
 			}
 			expiry := max(e.LastTransaction+binding.Time(e.Valid)*second, e.OtherExpiry)
-			if s.family == ipv4 && expiry <= v.Clock() { // it is overdue
+			if s.family == ipv4 && expiry <= v.Clock() { // the lease is overdue, so DHCPv4 gives no answer
 				a.isSilent = true
 			} else {
 				a.client, a.port = lastOctet(c.DUID), s.family.portOf(c.DUID, e)
@@ -118,7 +119,7 @@ func (s *subject) doubts(v *store.View, host byte) bool {
 	return vacancy == binding.InDoubt
 }
 
-// denies reports whether a DHCPv4 query for a client, which is not the one in the answer, gets "no lease".
+// denies reports whether a DHCPv4 query for the client gets "no lease". The client must not be the one that the stored lease names.
 func (s *subject) denies(client int) bool {
 	v := s.store.View()
 	defer v.Release()
@@ -126,7 +127,7 @@ func (s *subject) denies(client int) bool {
 	return !v.JudgeClients(s.looks, proof.Key{Kind: proof.HardwareAddress}, matches, v.Clock()).Is
 }
 
-// warns reports whether operators are told that the judged address may have two clients.
+// warns reports whether the store warns operators that the address under test may have two clients.
 func (s *subject) warns() bool {
 	address := s.family.prefix(judgedHost).Addr()
 	for _, c := range s.store.Conflicts().Rows {
@@ -154,7 +155,7 @@ func (s *subject) snapshot() ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// restarted returns a second subject, whose store is restored from a snapshot of this one.
+// restarted returns a second subject, whose store is restored from a snapshot of the store of s.
 func (s *subject) restarted() (*subject, error) {
 	snapshot, err := s.snapshot()
 	if err != nil {
@@ -165,7 +166,8 @@ func (s *subject) restarted() (*subject, error) {
 		return nil, fmt.Errorf("restore a snapshot: %w", err)
 	}
 	twin.store.SetLevel(s.level)
-	storetest.Rules(twin.store).Derived.HasNoShortcut = true // so the twin also checks the shortcut for renewals
+	// Turn off the twin's shortcut for renewals. Comparing the two stores then also checks that the shortcut gives the same results as the full rules.
+	storetest.Rules(twin.store).Derived.HasNoShortcut = true
 	return &twin, nil
 }
 

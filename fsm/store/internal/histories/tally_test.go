@@ -7,7 +7,7 @@ import (
 	"text/tabwriter"
 )
 
-// count is how many histories have a fault.
+// count is the number of histories that have a certain fault: at the old level, at the new level, and only at the new level.
 type count struct{ old, new, onlyNew int }
 
 type tally map[fault]count
@@ -30,7 +30,7 @@ func (t tally) add(v verdicts) {
 
 func (v verdicts) isOnlyNew(f fault) bool { return v.new.faults[f] && !v.old.faults[f] }
 
-// table has a column for each fault.
+// table is the printed result of TestCounts. It has a column for each fault.
 type table struct{ rows []string }
 
 func (t *table) addRow(name string, cell func(fault) string) {

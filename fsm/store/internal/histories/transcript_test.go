@@ -7,9 +7,9 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// transcript prints a history for people. Times are seconds since it began.
+// transcript prints a history in readable form. It prints times as seconds since the beginning of the history.
 type transcript struct {
-	out io.Writer // nil: print nothing
+	out io.Writer // if out is nil, nothing is printed
 }
 
 func since(t binding.Time) float64 { return float64(t-began) / float64(second) }
@@ -53,7 +53,7 @@ func (t transcript) call(c *call, now binding.Time) {
 	}
 }
 
-// answer prints what a store says, if that has changed or is wrong.
+// answer prints the answer of the store d, if the answer has changed or has faults.
 func (t transcript) answer(d *defendant, found []fault, now binding.Time) {
 	if t.out == nil {
 		return

@@ -6,30 +6,32 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// The margins of the judge.
+// These are the tolerances with which the judge compares an answer with the truth.
 const (
-	nearExpiry = 3 * second // servers round, so a lease may end this much early
-	settling   = 6 * second // how long after a client's act an answer may be outdated without being stale
+	nearExpiry = 3 * second // a lease may end this much too early without a fault, because servers round their times
+	settling   = 6 * second // for this long after a client's act, an outdated answer or warning is no fault
 )
 
-// truth follows what the clients have done, and how much of that the store was told.
+// truth tracks what the clients have really done, and how much of that has been reported to the store.
 type truth struct {
 	kind
 	users      map[int]*user
 	changedAt  binding.Time
-	freedUntil binding.Time // until when a released lease would have lasted
-	hadTwo     bool         // two clients have had the address at once
+	freedUntil binding.Time // the latest time at which one of the released leases would have expired
+	hadTwo     bool         // at some time, two clients have had the address at once
 }
 
 // user is a client that has a lease.
 type user struct {
 	transactions []transaction
 	until        binding.Time
-	knownUntil   binding.Time // the expiry of its transactions that the store was told
+	knownUntil   binding.Time // the latest expiry of those transactions that have been reported to the store
 	port         int
-	stay         int  // counts its moves: a report from an earlier stay at the same port does not tell where it is now
-	isPortKnown  bool // the store was told the port during this stay
-	hasLeft      bool
+	// stay numbers the client's stays at a port: each move begins a new stay. A report from an earlier stay does not show where the client is, even if it
+	// names the same port.
+	stay        int
+	isPortKnown bool // a transaction of the current stay has been reported to the store, with the port
+	hasLeft     bool
 }
 
 type transaction struct {
@@ -59,7 +61,8 @@ func (t *truth) noteLease(a *act) {
 		u = &user{}
 		t.users[a.client] = u
 	}
-	// A partner that has missed a move repeats the former port in a unicast renewal. No store can tell that from a move back.
+	// A server that has missed the client's move stores the former port again at a unicast renewal. No store can distinguish that from a real move back.
+	// So the right port then counts as not reported.
 	misleads := t.hasPartners() && a.storedPort != 0 && a.storedPort != a.port
 	if u.port != a.port || misleads {
 		u.port, u.isPortKnown = a.port, false
@@ -70,7 +73,7 @@ func (t *truth) noteLease(a *act) {
 	t.hadTwo = t.hadTwo || len(t.users) > 1
 }
 
-// noteReport notes that the store was told of a lease.
+// noteReport records that the lease l has been reported to the store.
 func (t *truth) noteReport(l lease) {
 	u := t.users[l.client]
 	if u == nil || l.ended != 0 {
@@ -94,7 +97,7 @@ func (x transaction) isReportedBy(l lease) bool {
 	return x.stamp == l.stamp && x.storedPort == l.port
 }
 
-// user returns the client if it uses the address, else nil.
+// user returns the record of the client if the client uses the address at the time now. Otherwise it returns nil.
 func (t *truth) user(client int, now binding.Time) *user {
 	if u := t.users[client]; u != nil && u.until > now && !u.hasLeft {
 		return u
@@ -102,7 +105,8 @@ func (t *truth) user(client int, now binding.Time) *user {
 	return nil
 }
 
-// known returns the clients that use the address by a lease of which the store was told. Only for them can the store be blamed.
+// known returns the clients that use the address, and whose lease has been reported to the store. A wrong answer is a fault of the store only if it
+// affects such a client.
 func (t *truth) known(now binding.Time) []int {
 	var clients []int
 	for client := 1; client <= clientCount; client++ {
@@ -113,7 +117,7 @@ func (t *truth) known(now binding.Time) []int {
 	return clients
 }
 
-// leaseCount returns how many clients have a lease, whether they still use it or not.
+// leaseCount returns how many clients have a lease that has not expired. That includes clients that have left without a release.
 func (t *truth) leaseCount(now binding.Time) int {
 	n := 0
 	for _, u := range t.users {

@@ -7,26 +7,26 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// began is when each history begins. It is no whole second, because servers round their times.
+// began is the time at which each history begins. It is not a whole second, so that the tests cover the rounding of times by servers.
 const began binding.Time = 1_800_000_000_300
 
-// lease is what a server has written about an address. Its times are seconds by the clock of the server that has granted it.
+// lease is what a server has stored about an address. Its times are in seconds, by the clock of the server that granted the lease.
 type lease struct {
-	client       int // 0: there is no lease
-	port         int // 0: none is stored
+	client       int // the client's number, or 0 if there is no lease
+	port         int // the port's number, or 0 if the server has stored no port
 	stamp, valid int64
-	ended        int64 // 0: it has not
+	ended        int64 // when the lease ended, or 0 if it has not ended
 	how          binding.State
-	isCopy       bool // dhcpd has it from its partner
-	isNameless   bool // the server has erased the client
+	isCopy       bool // this is dhcpd's copy of a lease that its partner granted
+	isNameless   bool // the server has erased the client from the lease, as Kea does at a decline
 }
 
 // disk is the data of one server, or of two that share a database.
 type disk struct {
 	has     lease
-	earlier lease // the newest end of another client that is still in the lease file
+	earlier lease // the newest ended lease of a former client that is still in the lease file
 	backup  lease
-	isEmpty bool // all data was lost, also the bystander's lease
+	isEmpty bool // the server has lost all its data, even the lease that reportBystander sends
 }
 
 type server struct {
@@ -34,10 +34,10 @@ type server struct {
 	agent
 	number   int
 	isUp     bool
-	wasAlone bool         // it has run without its partner since they last met
-	isAhead  bool         // it has a change that its partner lacks
-	offset   int64        // by how many seconds its clock is ahead
-	partedAt binding.Time // when it lost contact
+	wasAlone bool         // the server has run without its partner since their last contact
+	isAhead  bool         // the server has a change that it has not sent to its partner
+	offset   int64        // by how many seconds the server's clock is ahead of the true time
+	partedAt binding.Time // when the server last lost contact with its partner
 }
 
 // world is the model: the servers, their agents and the clients. It writes all that happens to its log.
@@ -48,16 +48,16 @@ type world struct {
 	valid  int64 // the lease time, in seconds
 
 	servers       []*server
-	isSplit       bool // the line between the servers is cut
+	isSplit       bool // the connection between the two servers is cut
 	areTogether   bool
 	mayGrantTwice bool
 	users         map[int]act // the newest lease of each client that uses the address
 
-	counter uint64 // makes epochs and memories
+	counter uint64 // the last number that was used for an epoch or a memory
 	log     []event
 }
 
-// newWorld returns a world in which all runs, and the address is free. It draws the lease time if there are several.
+// newWorld returns a world in which all servers and agents run, and the address is free. The lease time is a random one of leaseTimes.
 func newWorld(seed uint64, k kind, leaseTimes ...int64) *world {
 	w := &world{kind: k, random: rand.New(rand.NewPCG(seed, 9)), now: began, valid: leaseTimes[0], users: map[int]act{}}
 	if len(leaseTimes) > 1 {
@@ -94,14 +94,15 @@ func (w *world) record(e event) {
 
 func (w *world) clock(s *server) int64 { return int64(w.now/second) + s.offset }
 
-// isInForce reports whether a server takes a lease for valid.
+// isInForce reports whether the server s regards the lease l as valid: l has not ended, and has not expired by the clock of s.
 func (w *world) isInForce(s *server, l lease) bool {
 	return l.client != 0 && l.ended == 0 && l.stamp+l.valid > w.clock(s)
 }
 
 func (w *world) isLeased(s *server) bool { return w.isInForce(s, s.has) }
 
-// wait lets time pass, and then asks for a sample. Each second the agents look at their servers, and the store does its maintenance.
+// wait lets the given seconds pass, and then logs a sample, at which the judge checks the answers. In each second, the agents send their looks, and the
+// store gets a tick.
 func (w *world) wait(seconds int) {
 	for range seconds {
 		w.now += second
@@ -123,7 +124,7 @@ func (w *world) passSecond(s *server) {
 		s.wasAlone = true
 	}
 	if s.has.ended == 0 && !w.isLeased(s) {
-		s.has = lease{} // agents do not report an expiry
+		s.has = lease{} // the lease has expired; no report is sent, because agents do not report expiries
 	}
 }
 
@@ -141,7 +142,7 @@ func (w *world) write(s *server, l lease) {
 	}
 }
 
-// commit writes what a server has decided, and tells its partner if it can.
+// commit stores l, a lease or an end, at the server s that made the change. If the partners are in contact, s also sends l to its partner.
 func (w *world) commit(s *server, l lease) {
 	w.write(s, l)
 	if w.areTogether {
