@@ -35,7 +35,8 @@ func TestLeaseThatIsBackInAnOlderVersionIsNoDeletion(t *testing.T) {
 	first := storetest.Grant6(1, storetest.NewDriver().Now-5000)
 	s, a, _ := storetest.NewPair(first)
 	renewed := storetest.Grant6(1, s.Now)
-	s.Send("x", a.Epoch, renewed, s.EndOf(renewed, binding.Deleted), first) // the partner was down, and has given its copy back
+	// The partner was down and missed the renewal and the deletion. Server a then gets the first version of the lease back from that partner.
+	s.Send("x", a.Epoch, renewed, s.EndOf(renewed, binding.Deleted), first)
 	s.LookAfter(10_000, "a", "b")
 	if got := s.Deletions("x"); len(got) > 0 {
 		t.Errorf("deletions: %v", got)
@@ -47,7 +48,7 @@ func TestReleasedLeaseThatIsBackIsNoDifference(t *testing.T) {
 	s, a, _ := storetest.NewPair(lease)
 	s.Send("x", a.Epoch, s.EndOf(lease, binding.Released))
 	s.LookAfter(1000, "a", "b")
-	s.Send("x", a.Epoch, lease) // the partner was down, and has given its copy back
+	s.Send("x", a.Epoch, lease) // the partner was down and missed the release; server a gets the lease back from that partner
 	e, isActive := s.Active(1)
 	v := s.View()
 	defer v.Release()
@@ -73,7 +74,7 @@ func TestDeletionsDuringMaintenanceAreCounted(t *testing.T) {
 func TestAServerWithoutContactEndsItsOwnLeases(t *testing.T) {
 	shared := storetest.Grant6(1, storetest.NewDriver().Now-1000)
 	s, a, _ := storetest.NewPair(shared)
-	early := storetest.Grant6(3, s.Now) // the partner gets it, but its agent has stopped
+	early := storetest.Grant6(3, s.Now) // the partner also gets this lease, but the partner's agent has stopped and does not report it
 	s.Send("x", a.Epoch, early)
 	s.LookAfter(1000, "a")
 	s.LookAlone(4, proof.Apart, "a")

@@ -10,26 +10,29 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
 
-// Derived is the Decision from format level 15 on. Each change of an address has the same three steps: load its facts (facts_load.go), change
-// them (this file), and store them with the answer that package copies derives (facts_store.go).
+// Derived is the Decision that is used from format level 15 on. It keeps facts, which record what each server has reported about an address, and derives
+// the lease from them.
+//
+// Each change of an address has the same three steps: load the facts (facts_load.go), change them (this file), and store them together with the lease that
+// package copies derives (facts_store.go).
 type Derived struct {
 	*Rules
-	Review table.FactsKey // how far the review after looks has come
+	Review table.FactsKey // the address after which reviewUnsettled continues
 	Totals Totals
 
-	HasNoShortcut bool // only tests set it: see addIfNew and renewPlain
+	HasNoShortcut bool // turns off the shortcuts addIfNew and renewPlain; only tests set it
 
 	servers source.Servers
 	at      site
 	codec   copies.Codec
 
-	// Buffers, so that a report allocates nothing.
+	// These buffers are reused, so that applying a report allocates no memory.
 	encoded []byte
 	options []byte
 	further [record.MaxAgents * record.FurtherOctets]byte
 }
 
-// reviewAfterLook is how many unsettled addresses are derived again for one log entry with looks.
+// reviewAfterLook is the maximum number of addresses whose lease reviewUnsettled derives again for one log entry.
 const reviewAfterLook = 1024
 
 // ApplyLease applies a report that a client has a lease.
@@ -41,7 +44,7 @@ func (r *Derived) ApplyLease(by *source.Reporter, b *binding.Binding, hint table
 		Chain: b.Chain, LinkName: b.LinkName, Options: b.Options,
 	}
 	if e.IPv4() {
-		e.Preferred = 0 // see Option82Time
+		e.Preferred = 0 // IPv4 has no preferred lifetime, and uses this field for Entry.Option82Time
 		by.Trust.NoteLeaseTime(e.Valid)
 	}
 	place := r.Table.HintedPlace(hint)
@@ -59,7 +62,8 @@ func (r *Derived) ApplyLease(by *source.Reporter, b *binding.Binding, hint table
 		}
 	}
 	r.begin(&a).by = by
-	r.Links.Acquire(record.LinkOf(place)) // Release removes a made-up link that stays unused
+	// ChooseLink may have created a link for this lease. The deferred Release removes that link again if no lease is stored on it.
+	r.Links.Acquire(record.LinkOf(place))
 	defer r.Links.Release(record.LinkOf(place))
 	if isFound {
 		at.setHandle(b.DUID)
@@ -71,14 +75,14 @@ func (r *Derived) ApplyLease(by *source.Reporter, b *binding.Binding, hint table
 	case report.HasPort || !at.mayGiveRelays(b.DUID):
 	case r.KeepsRelays(b.DUID, &e, record.LinkOf(place), &at.Entry, record.LinkOf(at.Place)):
 		report.Chain = at.Entry.Chain
-	default: // the client has left its relays
+	default: // the lease does not inherit the stored relays, so its empty relay chain counts as its port
 		report.HasPort = true
 	}
 	r.loadFacts()
 	if e.IPv4() && !report.HasPort {
 		r.recallPort(&report)
 	}
-	if reporter.IsListing && by.Resync != nil && by.Resync.All { // this resync replaces all earlier reports
+	if reporter.IsListing && by.Resync != nil && by.Resync.All { // the running resync replaces all earlier reports of the source
 		at.facts.Remove(func(x *copies.Fact) bool { return x.Server.Source == by.Number && by.OverridesFact(x) })
 	}
 	r.adopt(by, reporter.Server)
@@ -96,7 +100,8 @@ func (r *Derived) ApplyLease(by *source.Reporter, b *binding.Binding, hint table
 	return r.store()
 }
 
-// recallPort adds the port of an IPv4 lease that has expired only because the report of its renewal comes late.
+// recallPort recovers option 82 for a reported IPv4 renewal that has none. If the renewal is reported late, the stored lease has already expired, and only
+// its end still has the option. recallPort then adds a fact with the port from that end.
 func (r *Derived) recallPort(report *copies.Fact) {
 	at, end := &r.at, &r.at.Entry
 	if !at.isFound || end.State != binding.Expired || !end.LastsUntil(report.LastTransaction) {
@@ -108,8 +113,11 @@ func (r *Derived) recallPort(report *copies.Fact) {
 	}
 }
 
-// addIfNew is the shortcut for an address that the store does not know. If the address may be known, it changes nothing and returns false. Nodes may
-// differ in whether they use the shortcut, because their pages differ. So it must store exactly what the normal path stores.
+// addIfNew is a shortcut that stores the lease e of a new address without making facts. If the store may already know the address, addIfNew changes
+// nothing and returns false.
+//
+// The shortcut must store exactly what the normal path stores. The reason is that the table's pages differ between nodes, so one node may take the
+// shortcut for a report while another node does not.
 func (r *Derived) addIfNew(by *source.Reporter, reporter *copies.Reporter, hint table.Hint, place uint64, duid []byte, e *record.Entry) bool {
 	var slot table.Slot
 	stamp := e.Stamp
@@ -129,7 +137,8 @@ func (r *Derived) addIfNew(by *source.Reporter, reporter *copies.Reporter, hint 
 	return true
 }
 
-// adopt gives the reporter's server those facts of its source that belong to no running agent. Nobody else would ever end these leases.
+// adopt takes the facts of the reporter's source that belong to no running agent, and assigns them to the reporter's server. Otherwise no report would
+// ever end these leases.
 func (r *Derived) adopt(by *source.Reporter, server *copies.Server) {
 	all := &r.at.facts
 	for i := range *all {
@@ -141,7 +150,8 @@ func (r *Derived) adopt(by *source.Reporter, server *copies.Server) {
 	}
 }
 
-// noteRepeated tells the source which earlier lease the report e repeats. That shows whether its server has lost data.
+// noteRepeated finds the earlier version of the reported lease e, and passes both versions to the source. The source compares them to detect whether its
+// server has lost data.
 func (r *Derived) noteRepeated(by *source.Reporter, report *copies.Fact, e *record.Entry) {
 	at := &r.at
 	if !at.isActive || !by.WatchesRepeats() {
@@ -160,7 +170,7 @@ func (r *Derived) noteRepeated(by *source.Reporter, report *copies.Fact, e *reco
 		old := entryOf(&at.address, earlier)
 		old.Change = at.Entry.Change
 		by.NoteRepeated(&old, e)
-		by.NoteFound(&at.Entry, e) // the server's partner may have lost the lease
+		by.NoteFound(&at.Entry, e) // also check the stored lease, which the server's partner may have lost
 	}
 }
 
@@ -188,13 +198,15 @@ func (r *Derived) EndReported(by *source.Reporter, c *binding.Change) Outcome {
 	return Ignored
 }
 
-// mayMeanStored reports whether an end without a client applies to the stored lease. It is called if the reporter's server holds no copy.
+// mayMeanStored reports whether a reported end that names no client applies to the stored lease. Call it only if the reporting server has no copy of a
+// lease for the address.
 func (r *Derived) mayMeanStored(by *copies.Reporter) bool {
 	e := &r.at.Entry
 	return by.Server.Apart <= e.LastTransaction && (!e.IPv4() || e.Source == by.Server.Source)
 }
 
-// Expire removes the facts that have run out with the stored lease. Another server's copy may last longer.
+// Expire handles a stored lease that has run out, by removing the facts that have run out with it. It reports whether the client has lost the lease. The
+// client keeps the lease if another server has a copy that lasts longer.
 func (r *Derived) Expire(key record.EntryKey) bool {
 	at := r.loadKey(key)
 	if at == nil {
@@ -208,12 +220,13 @@ func (r *Derived) Expire(key record.EntryKey) bool {
 	return at.hasEnded
 }
 
-// MarkReplaced marks a lease, so that it ends if the running resync lacks it.
+// MarkReplaced records that the client of the lease has got another lease in its place. The marked lease ends if the running resync does not list it.
 func (r *Derived) MarkReplaced(key record.EntryKey) {
 	r.changeLease(nil, key, func(x *copies.Fact) { x.Replaced = x.Replaced || x.IsAnswer })
 }
 
-// EndReplaced ends a lease at the servers that lack it, because the client has got another lease.
+// EndReplaced ends a lease because its client has got another lease in its place. It ends the lease only at those servers of the reporter's source that no
+// longer have it.
 func (r *Derived) EndReplaced(by *source.Reporter, key record.EntryKey) {
 	r.changeLease(by, key, func(x *copies.Fact) {
 		if !x.Held && x.Server.Source == by.Number {
@@ -222,7 +235,7 @@ func (r *Derived) EndReplaced(by *source.Reporter, key record.EntryKey) {
 	})
 }
 
-// changeLease calls change for each fact of a stored lease's client.
+// changeLease finds the active lease with this key, calls change for each fact of that lease's client, and stores the result.
 func (r *Derived) changeLease(by *source.Reporter, key record.EntryKey, change func(*copies.Fact)) {
 	at := r.loadKey(key)
 	if at == nil {
@@ -237,7 +250,8 @@ func (r *Derived) changeLease(by *source.Reporter, key record.EntryKey, change f
 	r.store()
 }
 
-// SettleDue keeps a lease that level 14 has only presumed to be at a server. The agent's next resync decides whether the lease ends.
+// SettleDue handles a presumed lease that is left from level 14: one server has deleted the lease, and the partner may still have it. SettleDue keeps such
+// a lease, so that the next resync of the partner's agent decides whether it ends. For any other lease, it does nothing.
 func (r *Derived) SettleDue(key record.EntryKey, old *record.Entry) (isSettled, hasEnded bool) {
 	if old.Reprieve() != record.Presumed {
 		return false, false
@@ -246,10 +260,10 @@ func (r *Derived) SettleDue(key record.EntryKey, old *record.Entry) (isSettled, 
 	return true, false
 }
 
-// IsDeleted returns false: the facts say which leases are deleted.
+// IsDeleted always returns false. From level 15 on, deletions are recorded in the facts, and the patrol need not check for them.
 func (r *Derived) IsDeleted(*record.Entry) bool { return false }
 
-// Tidy removes facts that are no longer needed. It reports whether more are due.
+// Tidy removes the facts that are no longer needed, from at most limit addresses. It reports whether more addresses have such facts.
 func (r *Derived) Tidy(limit int) (more bool) {
 	for ; ; limit-- {
 		a, isDue := r.Table.NextDueFacts(r.Clock)
@@ -261,7 +275,8 @@ func (r *Derived) Tidy(limit int) (more bool) {
 	}
 }
 
-// reviewUnsettled derives again those answers that looks may have changed. If there are many, each call continues where the last call stopped.
+// reviewUnsettled derives the lease again for the addresses whose answer a look or a maintenance may have changed. It handles at most reviewAfterLook
+// addresses, and the next call continues with the rest.
 func (r *Derived) reviewUnsettled() {
 	for n := 0; n < reviewAfterLook && r.Table.NextFacts(&r.Review, copies.Differing); n++ {
 		r.load(&r.Review.Address)
@@ -269,8 +284,10 @@ func (r *Derived) reviewUnsettled() {
 	}
 }
 
-// TakeOver is called once, when the log reaches format level 15. The contests become facts at once. A lease becomes facts when it is next touched.
-// New resyncs bring the leases that level 14 has not kept.
+// TakeOver converts the state of level 14. It is called once, when the log reaches format level 15.
+//
+// The contests, which are level 14's list of IPv4 leases that lost a conflict, become facts at once. A stored lease is turned into facts only when its
+// address is next loaded. TakeOver also asks the agents for resyncs, which bring the copies that level 14 did not keep.
 func (r *Derived) TakeOver() {
 	r.servers.Reset()
 	for _, contest := range r.Sources.TakeContests(&r.servers) {

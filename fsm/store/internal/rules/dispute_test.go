@@ -59,7 +59,8 @@ func TestRestoredLeaseThatWasReleasedIsNoContest(t *testing.T) {
 	}
 }
 
-// A healed pair has overwritten the loser's prefix. Then the loser gets another, and the winner leaves.
+// In a split, two clients get the same prefix. When the pair heals, the winner's lease overwrites the loser's. Then the loser gets another prefix, and the
+// winner releases the first one. The loser must get the first prefix back only if its new prefix has another IAID.
 func TestLoserThatGetsAnotherPrefixDoesNotComeBack(t *testing.T) {
 	for iaid, hasMovedOn := range map[uint32]bool{1: true, 2: false} {
 		s, loser, winner := newPairOfServers(), version{1, 1, 5}, version{2, 1, 10}
@@ -83,7 +84,8 @@ func TestLoserThatGetsAnotherPrefixDoesNotComeBack(t *testing.T) {
 	}
 }
 
-// An operator loads an old dump into a database, and then the right one. The leases had ended within moments.
+// A lease is deleted moments after it was granted. An operator then loads an old dump with that lease into the database, and afterwards the right dump.
+// The right dump must end the lease again.
 func TestRightDataEndsWhatOldDataHasBroughtBack(t *testing.T) {
 	for _, isGivenAway := range []bool{false, true} {
 		s, first, next := newServers(2, true), version{1, 1, 0}, version{}

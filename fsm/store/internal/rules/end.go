@@ -8,19 +8,23 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 )
 
-// A Decision says when a lease ends by a report or a sweep. This file says when a lease ends by the clock. It also stores the ends of both kinds.
+// This file decides when a lease ends because its time has run out. A Decision decides when a report or a sweep ends a lease. The functions that store an
+// end are in this file, whatever has caused the end.
 
-// EndMoved stores an end for the lease's former link or relays, so that those relays learn of the move. The caller stores the lease again.
+// EndMoved replaces the lease old by an end with the state Moved, so that the relays of its former link or port learn of the move. The caller must then
+// store the new version of the lease.
 func (r *Rules) EndMoved(place uint64, duid []byte, old *record.Entry) {
 	r.StoreInferredEnd(nil, place, duid, old, binding.Moved)
 }
 
-// staysOverdue reports whether a lease that has run out may have been renewed, and no newer lease contradicts it.
+// staysOverdue reports whether the lease e, which has run out, must be kept as overdue. That is the case if its client may have renewed it, and no newer
+// lease contradicts it.
 func (r *Rules) staysOverdue(place uint64, duid []byte, e *record.Entry) bool {
 	return r.isOverdue(e) && !r.isSuperseded(place, duid, e)
 }
 
-// endIfDue ends a lease that is due, or sets when it is checked again. It returns true if it has ended the lease.
+// endIfDue checks a lease whose time for a check has come. It either ends the lease, or keeps the lease and sets the time of the next check. It returns
+// true if it has ended the lease.
 func (r *Rules) endIfDue(key record.EntryKey) bool {
 	old, found := r.Table.Get(key)
 	if !found || old.Ended() {
@@ -36,7 +40,7 @@ func (r *Rules) endIfDue(key record.EntryKey) bool {
 	return r.decision().Expire(key)
 }
 
-// EndAt ends the lease with this key, if it is still active, and returns it.
+// EndAt ends the lease with this key, if the lease is still active. It returns the lease as it was before, and whether it has ended the lease.
 func (r *Rules) EndAt(by *source.Reporter, key record.EntryKey, reason binding.State) (old record.Entry, ended bool) {
 	old, found := r.Table.Get(key)
 	if !found || old.Ended() {
@@ -53,22 +57,25 @@ func (r *Rules) StoreInferredEnd(by *source.Reporter, place uint64, duid []byte,
 	end := *old
 	end.State = reason
 	end.Inferred = true
-	if reason != binding.Moved { // later reports are never compared with the end of a move
+	// Record which server last reported the lease. The end of a move does not need that, because no later report is compared with it.
+	if reason != binding.Moved {
 		end.SetEnder(r.Sources.At(old.Source).ServerOf(old.Generation))
 	}
-	if reason == binding.Reassigned && old.Replaced { // the owner has only inherited it
+	// The owner has only inherited the lease from a server that deleted it. So the server that last reported the lease is unknown.
+	if reason == binding.Reassigned && old.Replaced {
 		end.SetEnder(source.UnknownServer)
 	}
 	r.StoreEnd(by, place, duid, old, &end)
 }
 
-// StoreEnd replaces an active lease by its end. The end is kept so that subscribers can read it. At level 14 it also keeps a late report from
-// bringing the lease back.
+// StoreEnd replaces the active lease old by its end. The end is stored so that subscribers can read it. At level 14, the stored end also prevents a late
+// report from bringing the lease back.
 func (r *Rules) StoreEnd(by *source.Reporter, place uint64, duid []byte, old, end *record.Entry) {
 	r.emitEnd(by, place, duid, old, end.State)
 	end.Change = r.Table.NextChange(place, r.Clock)
 	end.EndReprieve()
-	if !end.Moved() && old.Expiry() > r.Clock { // a returning subscriber may still have the lease's route
+	// If the lease ends before its expiry, keep the end for longer. A subscriber that reconnects may still have the lease's route.
+	if !end.Moved() && old.Expiry() > r.Clock {
 		end.Until = record.ClampTime(min(old.Expiry(), r.Clock+record.KeepEarlyEndFor))
 	}
 	end.KeptForRelays = !end.Moved() && len(end.Chain) > 0

@@ -21,7 +21,7 @@ type oneLease struct {
 	grant binding.Change
 }
 
-// newOneLease makes a prefix of 20 s, which nobody has reported yet.
+// newOneLease returns an empty store, and a lease of a prefix with a lifetime of 20 s. The lease has not been reported to the store yet.
 func newOneLease() oneLease {
 	s := &storetest.Driver{Store: store.New(), Now: 1_800_000_000_000}
 	s.SetLevel(level.Max)
@@ -58,7 +58,7 @@ func TestClientReturnsWhileTheAgentRestarts(t *testing.T) {
 			s.Send("x", ownServer.Epoch, release)
 			s.Now += 5000
 			s.State6("x", storetest.Run("a", 2), s.grant)
-			if reason == binding.Deleted { // that may have been a wipe
+			if reason == binding.Deleted { // an operator may have deleted the lease while the client still uses it, so the listed lease is accepted
 				want = 1
 			}
 			s.WantLeases(t, fmt.Sprintf("%v after %d ms", reason, later), want)

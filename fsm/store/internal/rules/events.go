@@ -14,12 +14,12 @@ import (
 // The store keeps only the newest version of a lease, so it cannot say later when one began. It reports that as it happens. Nothing in this
 // file changes the state.
 
-// Emit adds an event about the lease e to the log of events, if there is one. The link is 0 for an event that names no link.
+// Emit adds an event about the lease e to the event log. It does nothing if the store keeps no events. Pass 0 as link for an event that names no link.
 func (r *Rules) Emit(kind leaseevent.Kind, reason string, link binding.LinkID, duid []byte, e *record.Entry) {
 	r.emitWithTimes(kind, reason, link, duid, e, 0, 0)
 }
 
-// emitWithTimes is like emit, for an event that has the fields Seen and Until.
+// emitWithTimes is like Emit, for an event that has the fields Seen and Until.
 func (r *Rules) emitWithTimes(kind leaseevent.Kind, reason string, link binding.LinkID, duid []byte, e *record.Entry, seen, until binding.Time) {
 	if r.Events == nil {
 		return
@@ -36,7 +36,8 @@ func beginEvent(e *record.Entry, duid []byte, source string, link netip.Prefix) 
 		Time: e.LastTransaction, Valid: e.Valid, DUID: duid, Chain: e.Chain, Options: e.Options}
 }
 
-// EmitBegin reports a new lease.
+// EmitBegin emits the Begin event of the new lease e. If the lease is clearly older than the time up to which its source was already proven, EmitBegin
+// also emits an Unseen event.
 func (r *Rules) EmitBegin(place uint64, duid []byte, e *record.Entry) {
 	r.Emit(leaseevent.Begin, "", record.LinkOf(place), duid, e)
 	if c := &r.Sources.At(e.Source).Coverage; c.Seen != 0 && e.LastTransaction < c.Proven-leaseevent.Exactness {
@@ -52,8 +53,8 @@ func (r *Rules) emitUnseen(reason string, duid []byte, e *record.Entry, from, un
 	r.emitWithTimes(leaseevent.Unseen, reason, 0, duid, e, from, until)
 }
 
-// EmitMissing emits a Doubt event for a lease that the sweep keeps although its server lacks it. Keeping the lease does no harm to routing. But a
-// reader of events could attribute the address to the wrong customer.
+// EmitMissing emits a Doubt event for a lease that the sweep keeps although its server no longer has it. There is no event if an agent has seen the lease
+// recently. Keeping such a lease does no harm to routing, but a reader of events could attribute the address to the wrong customer.
 func (r *Rules) EmitMissing(src *source.Source, rec record.Record, e record.Packed) {
 	if r.Events == nil || !src.Lacks(e.Generation()) {
 		return
@@ -63,15 +64,17 @@ func (r *Rules) EmitMissing(src *source.Source, rec record.Record, e record.Pack
 	}
 }
 
-// EmitSettled ends the doubt about a lease, if it was missing.
+// EmitSettled emits the event that ends the doubt about the lease e. It does so only if e was missing at its server.
 func (r *Rules) EmitSettled(duid []byte, e *record.Entry) {
 	if r.Events != nil && r.Sources.At(e.Source).Lacks(e.Generation) {
 		r.Emit(leaseevent.Doubt, leaseevent.Settled, 0, duid, e)
 	}
 }
 
-// EmitDeleted emits an Unseen event for a lease that one server has deleted, and that stays because another server has the claim heir. A sweep
-// passes nil for "by". Then there is no event if the other server's agent has looked recently.
+// EmitDeleted emits an Unseen event for the lease e, which one server has deleted. The lease stays active because another server still has it; the
+// parameter heir is that server's claim.
+//
+// A sweep passes nil as the parameter by. In that case there is no event if the agent of the other server has looked recently.
 func (r *Rules) EmitDeleted(by *source.Reporter, duid []byte, e *record.Entry, heir *record.Claim) {
 	if a := r.Sources.RunningAgent(heir.Source, heir.Generation); by != nil || a == nil || a.SeenUntil() < r.Clock-leaseevent.Exactness {
 		r.emitUnseen(leaseevent.Deleted, duid, e, cmp.Or(r.Sources.EndUnseenSince(by, e, binding.Deleted), r.Clock), e.Expiry())
@@ -116,12 +119,14 @@ func yieldDoubts(v *source.View, src *source.Source, lease *record.Entry, e leas
 	return true
 }
 
-// EmitChange emits the events for a lease that is renewed or moved, and keeps its client. old is the stored version, and e is the new one.
+// EmitChange emits the events for a lease that is renewed or moved, and keeps its client. The parameter old is the stored version, and e is the new
+// version.
 func (r *Rules) EmitChange(by *source.Reporter, place uint64, duid []byte, old, e *record.Entry) {
 	if r.Events == nil {
 		return
 	}
-	isOldCopy := e.LastTransaction <= old.LastTransaction // the client may have released the lease since
+	// A copy that is no newer than the stored version does not confirm the lease, because the client may have released the lease since.
+	isOldCopy := e.LastTransaction <= old.LastTransaction
 	confirmed := old.Replaced && !e.Replaced && !isOldCopy || old.Reprieve() == record.RanOut && !e.Reprieved
 	if confirmed {
 		r.emitWithTimes(leaseevent.Doubt, leaseevent.Settled, 0, duid, old, 0, e.LastTransaction)

@@ -10,7 +10,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
 
-// This file makes the lease in the table match the derived answer. It renews, moves, ends or begins the lease, and emits the events.
+// This file updates the lease in the table to match the lease that was derived from the facts. It renews, moves, ends or begins the lease, and emits the
+// events.
 
 // renew replaces the stored lease by e, which has the same client. It reports whether relays see a change.
 func (r *Derived) renew(e *record.Entry) (isChanged bool) {
@@ -54,17 +55,20 @@ func (r *Derived) renew(e *record.Entry) (isChanged bool) {
 	return true
 }
 
-// mayHaveOtherLink reports whether the report repeats the stored lease, but now leads to another link. That happens after the links have changed.
+// mayHaveOtherLink reports whether the report has the same client, source, relays and link name as the stored lease, but belongs on another link. That can
+// happen after the definitions of the links have changed.
 func (r *Derived) mayHaveOtherLink() bool {
 	at := &r.at
 	if at.report == nil || at.reportedPlace == at.Place || at.report.Server.Source != at.Entry.Source || !at.isOfStoredClient(at.report) {
 		return false
 	}
-	isOwnChain := at.report.HasPort || len(at.report.Chain) == 0 // reportedPlace was chosen without inherited relays
+	// If the report has inherited its relays from the stored lease, reportedPlace says nothing, because it was chosen without those relays.
+	isOwnChain := at.report.HasPort || len(at.report.Chain) == 0
 	return isOwnChain && bytes.Equal(at.report.Chain, at.Entry.Chain) && bytes.Equal(at.report.LinkName, at.Entry.LinkName)
 }
 
-// noteSentAgain records which servers have the lease e. Relays see no change.
+// noteSentAgain handles a lease e whose data and times equal those of the stored lease. It only updates the record of which servers have the lease, so
+// relays see no change.
 func (r *Derived) noteSentAgain(e *record.Entry) {
 	at, old := &r.at, &r.at.Entry
 	hasSameOwner := old.Generation == e.Generation && old.Replaced == e.Replaced && old.Preferred == e.Preferred
@@ -87,7 +91,8 @@ func (r *Derived) noteSentAgain(e *record.Entry) {
 	})
 }
 
-// notePassed counts a lease that passes to another source or agent during a sweep, and so does not end.
+// notePassed updates the statistics of a running sweep. It counts the stored lease if the sweep does not end it, but transfers it to another source or
+// agent. The parameter e is the new version of the lease.
 func (r *Derived) notePassed(e *record.Entry) {
 	old := &r.at.Entry
 	switch src := r.Sources.At(old.Source); {
@@ -99,7 +104,8 @@ func (r *Derived) notePassed(e *record.Entry) {
 	}
 }
 
-// emitDeletion emits an event if one server has just deleted the lease, and another server keeps it. old is the stored version, and e the new one.
+// emitDeletion emits an event if one server has just deleted the lease, and another server still has it. The parameter old is the stored version, and e is
+// the new version.
 func (r *Derived) emitDeletion(old, e *record.Entry) {
 	if r.Events == nil || !e.Replaced || old.Replaced {
 		return
@@ -110,7 +116,7 @@ func (r *Derived) emitDeletion(old, e *record.Entry) {
 	}
 }
 
-// reasonOfEnd returns why the client of the stored lease has lost it.
+// reasonOfEnd returns the reason why the stored lease ends. The parameter hasSuccessor says whether another lease takes its place.
 func (r *Derived) reasonOfEnd(hasSuccessor bool) binding.State {
 	at := &r.at
 	var last *copies.Fact
@@ -132,7 +138,8 @@ func (r *Derived) reasonOfEnd(hasSuccessor bool) binding.State {
 	return binding.Swept
 }
 
-// replaceLease ends the stored lease, if there is one. Then it begins the lease e, unless duid is empty.
+// replaceLease ends the stored lease with the given reason, if the address has an active lease. Then it stores e as a new lease of the client duid. If
+// duid is empty, no new lease is stored.
 func (r *Derived) replaceLease(reason binding.State, duid []byte, e *record.Entry) {
 	at := &r.at
 	by, next, former, wasActive := at.by, e.Clone(), at.Stored, at.isActive
@@ -159,12 +166,13 @@ func (r *Derived) replaceLease(reason binding.State, duid []byte, e *record.Entr
 	if len(duid) > 0 {
 		r.MovePrefixesWithAddress(duid, &next)
 		if at.report != nil && bytes.Equal(at.report.DUID, duid) {
-			r.ReplaceMissing(by, record.LinkOf(place), duid, &next) // last, because it changes other addresses
+			r.ReplaceMissing(by, record.LinkOf(place), duid, &next) // this must come last, because it loads other addresses and so overwrites r.at
 		}
 	}
 }
 
-// endLease stores the end of a lease. If a report has just ended it, subscribers get the time of that end.
+// endLease stores the end of the stored lease. If the report that is being applied has ended the lease, the end gets the time from that report. Otherwise,
+// and for an expiry, the end keeps the time of the lease's last transaction.
 func (r *Derived) endLease(stored *table.Stored, reason binding.State) {
 	at, old := &r.at, &stored.Entry
 	at.hasEnded = true
@@ -174,7 +182,8 @@ func (r *Derived) endLease(stored *table.Stored, reason binding.State) {
 	}
 	end := *old
 	end.State, end.Source, end.Generation = reason, at.by.Number, at.by.Generation
-	end.LastTransaction = max(record.ClampTime(at.end.Binding.LastTransaction), old.LastTransaction) // to a router, an older end means another copy
+	// Never date the end before the lease's last transaction. A router would take such an end for the end of another copy of the lease.
+	end.LastTransaction = max(record.ClampTime(at.end.Binding.LastTransaction), old.LastTransaction)
 	end.SetEnder(at.by.Session)
 	r.StoreEnd(at.by, stored.Place, stored.DUID, old, &end)
 }

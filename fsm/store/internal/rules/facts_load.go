@@ -12,33 +12,34 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
 
-// site is the address that is being changed.
+// site is the working state for the one address that is being changed: its facts, its entry in the table, and the cause of the change.
 type site struct {
 	address record.Address
-	facts   copies.Facts // a plain lease's facts point into the table. So does Entry if hasHandle
+	// Facts that were made from a plain lease point into the table's memory. If hasHandle is set, Entry points into that memory too.
+	facts copies.Facts
 
-	table.Stored // the active lease, or else the newest end
+	table.Stored // the active lease of the address, or its newest end if it has no active lease
 	isFound      bool
 	isActive     bool
 	handle       table.Handle
 	hasHandle    bool
 
-	stored  []byte // a copy of the address's stored facts; nil if there are none
+	stored  []byte // a copy of the address's stored facts, in encoded form; nil if there are none
 	concern copies.Concern
 	due     binding.Time
 	buffer  []byte
-	counted []generation // the generations whose counters include the stored facts
+	counted []generation // the generations in whose LeasesByGeneration counters the stored facts are included
 
-	// The cause of the change.
+	// The following fields describe what has caused the change.
 	by            *source.Reporter
 	report        *copies.Fact
 	reported      copies.Fact
 	reportedPlace uint64
 	end           *binding.Change
 	hasExpired    bool
-	isForgotten   bool // an operator has removed the owner's fact
+	isForgotten   bool // an operator's request has removed the fact of the server that owns the lease
 
-	hasEnded bool // set by store: the client has lost its lease
+	hasEnded bool // the change has ended the stored lease; the method store sets this field
 }
 
 type generation struct {
@@ -46,7 +47,7 @@ type generation struct {
 	number uint8
 }
 
-// begin starts the change of an address.
+// begin resets r.at for a change of the address a, and returns it. It fetches the stored facts of a, but does not decode them yet.
 func (r *Derived) begin(a *record.Address) *site {
 	at := &r.at
 	at.address, at.facts, at.counted = *a, at.facts[:0], at.counted[:0]
@@ -59,7 +60,7 @@ func (r *Derived) begin(a *record.Address) *site {
 	return at
 }
 
-// load starts the change of an address, and reads its facts.
+// load starts a change of the address a: it fills r.at with the address's entry and facts, and returns r.at.
 func (r *Derived) load(a *record.Address) *site {
 	at := r.begin(a)
 	r.findEntry()
@@ -67,7 +68,7 @@ func (r *Derived) load(a *record.Address) *site {
 	return at
 }
 
-// loadKey is load for the address of an active lease. It returns nil if there is no such lease.
+// loadKey is like load, but takes the key of an active lease instead of an address. It returns nil if no active lease has that key.
 func (r *Derived) loadKey(key record.EntryKey) *site {
 	at := r.begin(&record.Address{Octets: key.Order.Octets, Bits: key.Order.Bits, Delegated: key.Order.Kind == binding.PD})
 	if !r.Table.FindActive(&at.handle, table.Hint{}, key.Place, key.DUID, &at.address) {
@@ -104,12 +105,12 @@ func (at *site) isOfStoredClient(x *copies.Fact) bool {
 	return len(x.ClientID) == 0 || !record.HaveOtherClientIDs(at.DUID, e.Options, x.Options)
 }
 
-// loadFacts reads the facts of the address, and applies what resyncs have shown since they were stored.
+// loadFacts reads the facts of the address into r.at.facts. It then updates them with what resyncs have shown since the facts were stored.
 func (r *Derived) loadFacts() {
 	at := &r.at
 	switch {
 	case at.stored != nil:
-		at.facts, _ = r.codec.Read(at.facts, at.stored, &r.servers) // the store has written them, or has checked their snapshot
+		at.facts, _ = r.codec.Read(at.facts, at.stored, &r.servers) // Read cannot fail: the store wrote these facts itself, or checked them in RestoreFacts
 		at.counted = appendCounted(at.counted, at.facts)
 		if at.isActive && at.concern == copies.History {
 			r.expandLease()
@@ -117,14 +118,16 @@ func (r *Derived) loadFacts() {
 	case at.isActive:
 		r.expandLease()
 	case at.isFound && at.Entry.Until > r.Clock && at.Entry.State == binding.Released:
-		x := r.factOf(r.servers.Named(at.Entry.Source, nil), at.DUID, &at.Entry) // level 14 kept only this end
+		// The address has a release but no facts, because level 14 stored only the end of a lease. Make a fact from that end.
+		x := r.factOf(r.servers.Named(at.Entry.Source, nil), at.DUID, &at.Entry)
 		x.End, x.Reason, x.EndAt, x.Seen, x.Preferred = copies.Released, binding.Released, x.At, record.ChangeTime(at.Entry.Change), 0
 		at.facts = append(at.facts, x)
 	}
 	at.facts.Remove(r.judgeAbsence)
 }
 
-// appendCounted appends the generations of the facts that are not stored as claims. Like the generations of claims, they must not be reused.
+// appendCounted appends to dst the generations that must be counted for the facts, so that their numbers are not reused. It leaves out facts that are
+// stored as claims in the lease, because the generations of claims are already counted.
 func appendCounted(dst []generation, all copies.Facts) []generation {
 	for i := range all {
 		if x := &all[i]; x.IsListed && !x.IsClaim {
@@ -134,7 +137,7 @@ func appendCounted(dst []generation, all copies.Facts) []generation {
 	return dst
 }
 
-// factOf returns the fact that a server has the lease e.
+// factOf returns a fact that records that the server has the lease e for the client duid.
 func (r *Derived) factOf(server *copies.Server, duid []byte, e *record.Entry) copies.Fact {
 	x := copies.Fact{Server: server, At: e.LastTransaction, Port: e.Chain, HasPort: len(e.Chain) > 0, Kind: e.Kind, IAID: e.IAID, Preferred: e.Preferred,
 		Valid: e.Valid, Stamp: e.Stamp, LastTransaction: e.LastTransaction, DUID: duid, Chain: e.Chain, LinkName: e.LinkName, Options: e.Options}
@@ -148,18 +151,18 @@ func (r *Derived) factOf(server *copies.Server, duid []byte, e *record.Entry) co
 	return x
 }
 
-// tellsClientIDs reports whether the facts of a source need client-ids, because it has several servers. In a split, these servers can give one
-// address to two clients with the same MAC address.
+// tellsClientIDs reports whether the facts of a source must include DHCPv4 client-ids. They must if the source has several agents. In a split, its servers
+// can give one address to two clients with the same MAC address, and only the client-ids distinguish these clients.
 func (r *Derived) tellsClientIDs(number uint16) bool { return r.Sources.At(number).HasSeveralAgents() }
 
-// entryOf is the inverse of factOf.
+// entryOf converts the fact x about the address a to a table entry. It is the inverse of factOf.
 func entryOf(a *record.Address, x *copies.Fact) record.Entry {
 	return record.Entry{Kind: x.Kind, Bits: a.Bits, Octets: a.Octets, Generation: x.Generation, Source: x.Server.Source, IAID: x.IAID, Preferred: x.Preferred,
 		Valid: x.Valid, Stamp: x.Stamp, LastTransaction: x.LastTransaction, Chain: x.Chain, LinkName: x.LinkName, Options: x.Options}
 }
 
-// expandLease turns a plain lease into facts: one fact for the owner, and one for each claim. A lease is plain if its facts need not be stored: see
-// isPlain.
+// expandLease makes the facts of a plain lease: one fact for the owner, and one for each claim of another server. A lease is plain if its facts are not
+// stored, because they can be rebuilt from the lease. The method isPlain decides that.
 func (r *Derived) expandLease() {
 	at, e := &r.at, &r.at.Entry
 	origin := r.servers.Of(e.Source, e.Generation)
@@ -188,7 +191,8 @@ func (r *Derived) expandClaims(first int) {
 	at, own := &r.at, r.at.Entry.OwnerClaim()
 	for claim := range at.Entry.OtherClaims.All {
 		origin := r.servers.Of(claim.Source, claim.Generation)
-		if origin.Server == at.facts[first].Server && origin.Server.Agent != "" { // level 14's mark of an inherited lease
+		// Skip a claim of the owner's own server. Level 14 used such a claim only to mark a lease that the owner had inherited.
+		if origin.Server == at.facts[first].Server && origin.Server.Agent != "" {
 			continue
 		}
 		at.facts = append(at.facts, at.facts[first])
@@ -197,22 +201,24 @@ func (r *Derived) expandClaims(first int) {
 		if claim.Source != own.Source {
 			x.LinkName = claim.LinkName
 		}
-		if later > 0 { // a claim from level 14: an older version that lasts longer
+		if later > 0 { // this claim is from level 14, and stands for an older version of the lease that expires later
 			x.Valid = uint32(min(int64(x.Valid)+later, int64(binding.Infinity)))
 		} else {
 			x.Stamp, x.At = x.Stamp+uint32(later), x.At+binding.Time(later)*1000
 			x.LastTransaction = x.At
-			if later == -1 && x.Valid != binding.Infinity { // the copy at the partner of a dhcpd
+			if later == -1 && x.Valid != binding.Infinity { // the partner of a dhcpd dates its copy a second earlier, with a lifetime that is a second longer
 				x.Valid++
 			}
 		}
 	}
 }
 
-// judgeAbsence updates the fact x from its server's last resync, and from an operator's requests. It returns true if x must be removed.
+// judgeAbsence updates the fact x if its server's last resync did not list the lease, or if an operator has asked to forget it. It returns true if x must
+// be removed.
 func (r *Derived) judgeAbsence(x *copies.Fact) (isRemoved bool) {
 	src := r.Sources.At(x.Server.Source)
-	if x.IsListed && x.Server.Agent == "" { // its agent may have another name now
+	// The fact belongs to no known agent, perhaps because its agent was renamed. Find the server by the fact's generation.
+	if x.IsListed && x.Server.Agent == "" {
 		x.Server = r.servers.Of(src.Number, x.Generation).Server
 	}
 	if x.Unseen {
@@ -236,7 +242,8 @@ func (r *Derived) judgeAbsence(x *copies.Fact) (isRemoved bool) {
 	case !x.Held:
 	case state == binding.Swept && r.isListedByAnother(x):
 		x.IsListed = false
-		return !x.Passed // the next listing could not bring that mark back
+		// Remove x, because the other agent's fact has the same lease. But keep x if it is marked Passed: a later resync could not restore that mark.
+		return !x.Passed
 	case state == binding.Swept && x.Shadowed && !x.WasTogether():
 		r.leave(x, x.Memory, copies.Overwritten)
 	case state == binding.Swept:
@@ -253,7 +260,7 @@ func (r *Derived) judgeAbsence(x *copies.Fact) (isRemoved bool) {
 	return false
 }
 
-// isListedByAnother reports whether another agent has just listed the lease x from the same data, as the agents of one database do.
+// isListedByAnother reports whether another agent has just listed the lease x from the same data. That happens if several agents read one database.
 func (r *Derived) isListedByAnother(x *copies.Fact) bool {
 	src := r.Sources.At(x.Server.Source)
 	return slices.ContainsFunc(r.at.facts, func(y copies.Fact) bool {
@@ -262,13 +269,15 @@ func (r *Derived) isListedByAnother(x *copies.Fact) bool {
 	})
 }
 
-// leave ends the copy x, because a resync lacks it. memory is the Memory of that resync.
+// leave records that the server of x no longer has that lease, because a resync did not list it. The parameter memory is the Memory of that resync, and
+// how is the kind of end that copies.Facts.Leave may give to x.
 func (r *Derived) leave(x *copies.Fact, memory uint32, how copies.End) {
 	newest, _ := r.servers.NewestOrigin(x.Server)
 	r.at.facts.Leave(x, copies.Origin{Memory: memory, Session: newest.Session}, how, binding.Swept, r.Clock)
 }
 
-// RestoreFacts adds the facts of one address from a snapshot. Call it after the sources are read. The error wraps record.ErrSnapshot.
+// RestoreFacts adds the facts of one address from a snapshot. Call it after the snapshot's sources have been read. If the facts are invalid, it returns an
+// error that wraps record.ErrSnapshot.
 func (r *Derived) RestoreFacts(key *table.FactsKey, octets []byte, due binding.Time) error {
 	all, err := r.codec.Read(r.at.facts[:0], octets, &r.servers)
 	for i := 0; err == nil && i < len(all); i++ {

@@ -10,10 +10,11 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
 
-// Nearly all reports renew or repeat a plain lease. This shortcut stores them without making facts. It must give the same result as the normal path:
-// package histories compares the two.
+// Nearly all reports renew or repeat a plain lease: a lease on which all servers agree, so that its facts are not stored. This file has a shortcut that
+// applies such reports without making facts. The shortcut must give the same result as the normal path, and package histories tests that.
 
-// renewPlain applies the report e to the lease at h, and reports whether it has done so.
+// renewPlain tries to apply the report e to the stored lease at the handle h, without making facts. If isDone is false, the caller must take the normal
+// path.
 func (r *Derived) renewPlain(by *source.Reporter, reporter *copies.Reporter, h *table.Handle, duid []byte, e *record.Entry) (o Outcome, isDone bool) {
 	old := h.Entry()
 	isPlain := !old.Reprieved && !old.Replaced && len(old.OtherClaims.Further) == 0 && !by.Sweeping
@@ -36,8 +37,10 @@ func (r *Derived) renewPlain(by *source.Reporter, reporter *copies.Reporter, h *
 	return Changed, true
 }
 
-// findOwnCopy reports whether the reporter's server has a copy of the plain lease old, and e follows that copy by stamp and by age. If so, it adds
-// the partner's claim to e, and tells the source which lease e repeats.
+// findOwnCopy reports whether the shortcut can apply the report e to the plain lease old. For that, the reporting server must have a copy of old, and e
+// must repeat or renew that copy, judged both by stamp and by age.
+//
+// If it returns true, findOwnCopy has also added the partner's claim to e, and has told the source which earlier version e repeats.
 func (r *Derived) findOwnCopy(by *source.Reporter, reporter *copies.Reporter, old, e *record.Entry) bool {
 	later := int64(int32(e.Stamp - old.Stamp))
 	isInOrder := later >= 0 && IsNear(e.LastTransaction, old.LastTransaction+binding.Time(later)*1000, 1000)

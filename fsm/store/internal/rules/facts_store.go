@@ -11,7 +11,8 @@ import (
 	"github.com/leasehold/leasehold/internal/leaseevent"
 )
 
-// store derives the answer for the loaded address, and stores it with the facts. It is the only place where a report changes a lease.
+// store derives the lease of the loaded address from its facts, and writes the lease and the facts to the table. Apart from the shortcuts addIfNew and
+// renewPlain, every report changes a lease only through this method.
 func (r *Derived) store() Outcome {
 	at := &r.at
 	answer := r.derive()
@@ -49,7 +50,8 @@ func (r *Derived) store() Outcome {
 	return Changed
 }
 
-// derive returns the answer, and tells operators and readers of events about new conflicts.
+// derive returns the lease that follows from the facts of the loaded address. It also counts each new conflict for operators, and emits an event for a new
+// conflict between two clients.
 func (r *Derived) derive() copies.Answer {
 	at := &r.at
 	for i := range at.facts {
@@ -80,18 +82,21 @@ func (r *Derived) derive() copies.Answer {
 // hasMovedOn reports whether the client of x has since got another lease in place of x. The new lease must be on the same link, and may come from
 // any source.
 func (r *Derived) hasMovedOn(x *copies.Fact) (has bool) {
-	const most = 64 // entries: a client may have thousands
+	const most = 64 // the maximum number of entries to read, because a client may have thousands
 	a, read := &r.at.address, 0
 	old := entryOf(a, x)
-	if !old.IPv4() && old.IAID == 0 { // see ReplaceMissing
+	if !old.IPv4() && old.IAID == 0 { // a feeder that knows no IAIDs sends 0, so a newer lease may be of another identity association
 		return false
 	}
 	home := r.ChooseLink(&old, x.DUID)
-	r.Links.Acquire(home) // Release removes a made-up link
+	// ChooseLink may have created the link. The deferred Release removes it again if no lease is on it.
+	r.Links.Acquire(home)
 	defer r.Links.Release(home)
 	r.Table.EachRecord(x.DUID, old.Kind, func(place uint64, rec record.Record) bool {
 		for e := range rec.All {
-			if e.Kind() != old.Kind { // whether other kinds come here depends on how the records are split
+			// Do not count entries of other kinds. Whether EachRecord passes them depends on how the client's entries are split into records, and the
+			// result must not depend on that.
+			if e.Kind() != old.Kind {
 				continue
 			}
 			if read++; has || read > most {
@@ -106,12 +111,14 @@ func (r *Derived) hasMovedOn(x *copies.Fact) (has bool) {
 	return has
 }
 
-// buildLease sets e to the lease that relays get. e gets a claim for each other server that has not ended the lease.
+// buildLease sets e to the lease that relays get for the answer a. It adds a claim to e for each other server that has reported the lease and has not
+// ended it.
 func (r *Derived) buildLease(e *record.Entry, a *copies.Answer) {
 	at, owner := &r.at, a.Owner
 	*e = entryOf(&at.address, a.Version)
 	e.Source, e.Generation, e.LinkName, e.Replaced, owner.IsClaim = owner.Server.Source, owner.Generation, owner.LinkName, owner.Replaced, owner.IsListed
-	if !owner.IsListed || owner.End != copies.NoEnd { // no resync may end this lease
+	// If the owner's fact has no generation or has ended, no resync may end this lease. So use the shared generation, which belongs to no single agent.
+	if !owner.IsListed || owner.End != copies.NoEnd {
 		e.Generation, owner.IsClaim = r.Sources.At(e.Source).SharedGeneration(), false
 		r.servers.ForgetOrigins()
 	}
@@ -124,7 +131,8 @@ func (r *Derived) buildLease(e *record.Entry, a *copies.Answer) {
 	}
 	own := e.OwnerClaim()
 	e.OtherClaims = record.Claim{Further: r.further[:0]}
-	for i := range at.facts { // if a server's data went back, its lost version comes first
+	// Each server gets at most one claim, from its first fact that fits. If a server's data went back, that fact is the version that the server has lost.
+	for i := range at.facts {
 		x := &at.facts[i]
 		if !x.IsListed || x.Use == copies.Gone || x.End != copies.NoEnd || !x.IsOfClient(owner) || r.hasClaim(x.Server, owner) {
 			continue
@@ -148,8 +156,8 @@ func (r *Derived) hasClaim(s *copies.Server, owner *copies.Fact) bool {
 	return false
 }
 
-// setPort gives e the relay data of the answer. Many reports lack option 82: a unicast renewal bypasses the relay, and the partner of a dhcpd
-// never gets it.
+// setPort copies the relay data from the fact a.Port to the lease e. That fact may differ from the newest version of the lease, because many reports have
+// no option 82: a unicast renewal bypasses the relay, and the partner of a dhcpd never gets the option.
 func (r *Derived) setPort(e *record.Entry, a *copies.Answer) {
 	port := a.Port
 	switch {
@@ -170,8 +178,10 @@ func (r *Derived) setPort(e *record.Entry, a *copies.Answer) {
 	}
 }
 
-// keepTimes gives e the transaction time of the stored lease old, if both are readings of the same transaction. With isMonotone it also does so if e
-// is earlier than old, because a router ignores a lease that is older than its own. In that case the expiry of e stays the same.
+// keepTimes gives the new version e the transaction time of the stored lease old, if both describe the same transaction.
+//
+// If isMonotone is true, keepTimes also does so if e is earlier than old, because a router ignores a lease that is older than the one it has. The lifetime
+// of e is then shortened, so that its expiry stays about the same.
 func keepTimes(e, old *record.Entry, isMonotone bool) {
 	isSame := e.Stamp == old.Stamp && e.Valid == old.Valid
 	switch later := e.LastTransaction - old.LastTransaction; {
@@ -188,8 +198,8 @@ func keepTimes(e, old *record.Entry, isMonotone bool) {
 	}
 }
 
-// isVersionOf reports whether x can be stored as a claim in e. For that, x must be the transaction of e, or an earlier transaction with the same
-// lifetime.
+// isVersionOf reports whether a claim in the lease e is enough to rebuild the times of the fact x. For that, x must have the same lifetime as e, and be
+// from the same or an earlier transaction.
 func isVersionOf(x *copies.Fact, e *record.Entry) bool {
 	later := binding.Time(int32(x.Stamp-e.Stamp)) * 1000
 	if x.Stamp == e.Stamp || e.Valid == binding.Infinity {
@@ -198,10 +208,11 @@ func isVersionOf(x *copies.Fact, e *record.Entry) bool {
 	return later < 0 && IsNear(binding.Time(x.Valid)*1000, binding.Time(e.Valid)*1000, record.ExpiryRounding) && IsNear(x.At, e.LastTransaction+later, record.AgeSlack)
 }
 
-// isPlain reports whether expandLease can rebuild all facts, except history, from the lease e and its claims. Then these facts need not be stored.
+// isPlain reports whether the facts of the address need not be stored, because expandLease can rebuild them from the lease e and its claims. It ignores
+// history facts (see copies.Fact.IsHistory), which are stored in any case.
 func (r *Derived) isPlain(a *copies.Answer, e *record.Entry) bool {
 	isOwnersPort := func(x copies.Fact) bool { return x.Server == a.Owner.Server && bytes.Equal(x.Port, a.Port.Port) }
-	if e.IPv4() && a.Port != nil && !slices.ContainsFunc(r.at.facts, isOwnersPort) { // e cannot record that the port is from a partner
+	if e.IPv4() && a.Port != nil && !slices.ContainsFunc(r.at.facts, isOwnersPort) { // only a partner reported the port, and e cannot record that
 		return false
 	}
 	for i := range r.at.facts {
@@ -213,7 +224,7 @@ func (r *Derived) isPlain(a *copies.Answer, e *record.Entry) bool {
 		if x.End != copies.NoEnd || x.Passed || x.Shadowed || !isAtPort || !x.IsOfClient(a.Owner) {
 			return false
 		}
-		if x.Renewed && !x.Held { // this fact only keeps the port
+		if x.Renewed && !x.Held { // this fact only remembers the port, which e has too
 			continue
 		}
 		if !x.IsClaim || !isVersionOf(x, e) || !IsNear(x.At, x.LastTransaction, record.AgeSlack) || (x.Replaced && x != a.Owner) {
@@ -226,7 +237,8 @@ func (r *Derived) isPlain(a *copies.Answer, e *record.Entry) bool {
 	return true
 }
 
-// isDeletedAtOne reports whether some server has deleted the lease after the owner's last report. The client may then have released the lease.
+// isDeletedAtOne reports whether some server has deleted the lease after the owner last reported it. Such a deletion may mean that the client has released
+// the lease.
 func (r *Derived) isDeletedAtOne(a *copies.Answer) bool {
 	for i := range r.at.facts {
 		x := &r.at.facts[i]
@@ -258,7 +270,7 @@ func (r *Derived) pruneAndStore(a copies.Answer) {
 	r.storeFacts(at.facts, due)
 }
 
-// storeFacts replaces the stored facts of the address.
+// storeFacts replaces the stored facts of the loaded address by the parameter all. At the time due, Tidy checks the facts again.
 func (r *Derived) storeFacts(all copies.Facts, due binding.Time) {
 	at := &r.at
 	r.count(at.counted, -1)

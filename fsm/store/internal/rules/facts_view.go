@@ -17,14 +17,14 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// mostRead is how many addresses of one concern a reader decodes.
+// mostRead is the maximum number of addresses whose facts a reader decodes for one copies.Concern.
 const mostRead = 4096
 
 // Conflicts lists the bindings about which servers disagree.
 type Conflicts struct {
 	Rows    []binding.Conflict // sorted by address, prefix length, and name of the losing source
-	Since   binding.Time       // Rows lacks the conflicts whose last report was before this time; 0 if Rows is complete
-	Dropped uint64             // how many addresses Rows may lack, because there are too many
+	Since   binding.Time       // conflicts that were last reported before this time are missing from Rows; 0 if Rows is complete
+	Dropped uint64             // how many addresses may be missing from Rows, because there were too many
 	Total   map[binding.ConflictKind]uint64
 }
 
@@ -33,7 +33,7 @@ type Totals [binding.EndedKind + 1]atomic.Uint64
 
 func (t *Totals) add(kind binding.ConflictKind) { t[kind].Add(1) }
 
-// Continue copies the totals of old into t, which belongs to a restored store.
+// Continue copies the totals from old into t. Call it when a restored store replaces the old store, so that the counts do not start again at 0.
 func (t *Totals) Continue(old *Totals) {
 	for kind := range t {
 		t[kind].Store(old[kind].Load())
@@ -47,21 +47,24 @@ func (t *Totals) AddTo(counts map[binding.ConflictKind]uint64) {
 	}
 }
 
-// FactsView reads the verdicts that are stored with the facts of one state.
+// FactsView reads conflicts and doubts from the stored facts, in one unchanging state of the store. It derives nothing itself, but uses the verdict that
+// was stored with each fact.
 type FactsView struct {
 	Table    *table.View
 	Sources  *source.View
 	Withheld *Decoded
 }
 
-// Decoded caches the facts of one concern in one state, because each query for a client may need them. They are decoded at their first use.
+// Decoded caches the decoded facts of all addresses with one concern, for one state of the store. The facts are decoded at their first use. The cache
+// exists because every query by client may have to read all of these facts.
 type Decoded struct {
 	once      sync.Once
 	addresses []record.Address
 	facts     []copies.Facts
 }
 
-// eachWithheld is like the method each, for the concern copies.Withheld. It decodes the facts only once.
+// eachWithheld calls f with the facts of each address that has the concern copies.Withheld, until f returns false. Like the method each, it reads at most
+// mostRead addresses. The decoded facts are cached in v.Withheld.
 func (v FactsView) eachWithheld(f func(a *record.Address, all copies.Facts) bool) {
 	d := v.Withheld
 	d.once.Do(func() {
@@ -74,8 +77,8 @@ func (v FactsView) eachWithheld(f func(a *record.Address, all copies.Facts) bool
 	}
 }
 
-// each calls f with the facts of each address that has the concern, until f returns false. It reads at most mostRead addresses, and returns how many
-// more there are.
+// each calls f with the facts of each address that has the given concern, until f returns false. It reads at most mostRead addresses, and returns the
+// number of addresses beyond that limit.
 func (v FactsView) each(concern copies.Concern, f func(a *record.Address, all copies.Facts) bool) (leftOut uint64) {
 	count := v.Table.Sums.Facts[concern]
 	if count == 0 {
@@ -92,14 +95,15 @@ func (v FactsView) each(concern copies.Concern, f func(a *record.Address, all co
 	return count - min(count, mostRead)
 }
 
-// withholds reports whether x forbids the answer "no lease". A copy of an ended lease forbids nothing if an operator has declared the copy's server
-// down.
+// withholds reports whether the fact x forbids the answer "no lease". A server's remaining copy of an ended lease normally forbids that answer. The copy
+// is ignored if a look in s shows that an operator has declared the server down.
 func withholds(x *copies.Fact, s *proof.Set, now binding.Time) bool {
 	declaresDown := func(l proof.Look) bool { return l.Partner == proof.Down && l.Agent != x.Server.Agent }
 	return x.Withheld && x.Expiry() > now && (x.Use != copies.Gone || !slices.ContainsFunc(s.Looks[x.Server.SourceName], declaresDown))
 }
 
-// DoubtOfAddress returns the doubt if a server or a client may still have a lease of the IPv4 address.
+// DoubtOfAddress returns a doubt if the IPv4 address a must not be called free, because a server or a client may still have a lease of it. Otherwise it
+// returns the zero Doubt.
 func (v FactsView) DoubtOfAddress(s *proof.Set, a netip.Addr, now binding.Time) proof.Doubt {
 	if v.Table.Sums.Facts[copies.Withheld] == 0 {
 		return proof.Doubt{}
@@ -118,7 +122,8 @@ func (v FactsView) DoubtOfAddress(s *proof.Set, a netip.Addr, now binding.Time) 
 	return proof.Doubt{}
 }
 
-// DoubtOfClients is DoubtOfAddress for all leases that match. If there are too many leases to read, it assumes that one matches.
+// DoubtOfClients is like DoubtOfAddress, but checks all withheld leases for which the function matches returns true. If more than mostRead addresses are
+// withheld, it returns a doubt without checking them.
 func (v FactsView) DoubtOfClients(s *proof.Set, matches func(duid []byte, e *binding.Entry) bool, now binding.Time) (doubt proof.Doubt) {
 	count := v.Table.Sums.Facts[copies.Withheld]
 	if count == 0 {
@@ -147,7 +152,8 @@ func (v FactsView) DoubtOfClients(s *proof.Set, matches func(duid []byte, e *bin
 	return doubt
 }
 
-// WasEnded reports whether some server has ended a client's lease of an address. A server may have that lease again, from its partner's old copy.
+// WasEnded reports whether some server has ended the lease that the client duid had for the address k. The result may be true although the lease is
+// active, because a server can get the lease back from its partner's old copy.
 func (v FactsView) WasEnded(k binding.Key, duid []byte) bool {
 	servers := v.Sources.Servers()
 	for concern := range copies.History {
@@ -162,7 +168,7 @@ func (v FactsView) WasEnded(k binding.Key, duid []byte) bool {
 	return false
 }
 
-// AddToStatus adds the IPv4 leases of a source that get no answer.
+// AddToStatus adds to status the IPv4 leases of the named source for which queries get no answer: contested, displaced and stale leases.
 func (v FactsView) AddToStatus(name string, status *proof.Status) {
 	v.eachWithheld(func(a *record.Address, all copies.Facts) bool {
 		address, isLeased := a.Prefix().Addr(), slices.ContainsFunc(all, func(x copies.Fact) bool { return x.IsAnswer })
@@ -187,8 +193,8 @@ func (v FactsView) AddToStatus(name string, status *proof.Status) {
 	})
 }
 
-// CountDeletions returns how many leases each agent's server has deleted, although another server of the source still has them. It leaves out
-// releases that may still be on their way to that server.
+// CountDeletions counts the leases that one server of the named source has deleted, although another server of that source still has them. The map's key
+// is the agent of the deleting server. A recent deletion is not counted, because it may be a release that has not reached the other server yet.
 func (v FactsView) CountDeletions(name string) map[string]int {
 	counts := map[string]int{}
 	v.each(copies.Unsettled, func(_ *record.Address, all copies.Facts) bool {
@@ -197,7 +203,8 @@ func (v FactsView) CountDeletions(name string) map[string]int {
 			isKept := func(y copies.Fact) bool {
 				return y.IsAnswer && y.Held && y.Server.Source == x.Server.Source && y.IsOfClient(x) && y.Server.Looked > x.Seen+source.OnTheWay
 			}
-			isBack := func(y copies.Fact) bool { return y.Held && y.Server == x.Server && y.IsOfClient(x) } // maybe in an older version
+			// isBack reports whether y shows that the deleting server has the lease again, perhaps in an older version.
+			isBack := func(y copies.Fact) bool { return y.Held && y.Server == x.Server && y.IsOfClient(x) }
 			isDeleted := x.End == copies.Deleted && !x.Renewed && !slices.ContainsFunc(all, isBack)
 			if isDeleted && x.Server.SourceName == name && slices.ContainsFunc(all, isKept) {
 				counts[x.Server.Agent]++
@@ -208,7 +215,7 @@ func (v FactsView) CountDeletions(name string) map[string]int {
 	return counts
 }
 
-// Conflicts returns the conflicts of the state, without their totals.
+// Conflicts returns the conflicts in this state of the store. It does not set the field Total.
 func (v FactsView) Conflicts() (out Conflicts) {
 	for _, concern := range []copies.Concern{copies.Withheld, copies.Conflicting} {
 		out.Dropped += v.each(concern, func(a *record.Address, all copies.Facts) bool {
@@ -230,7 +237,7 @@ func describeConflict(a *record.Address, lost, won *copies.Fact) binding.Conflic
 	c := binding.Conflict{Key: binding.Key{Prefix: a.Prefix(), Delegated: a.Delegated}, Kind: lost.Conflict, First: lost.Since, Last: max(lost.Since, lost.Seen),
 		Lost: claimOf(lost), Won: claimOf(won)}
 	switch {
-	case won == lost: // nothing is left of the winner
+	case won == lost: // no fact of the winning lease is left, so describe the winner as deleted
 		c.Won = binding.Claim{Source: lost.Server.SourceName, State: binding.Deleted, LastTransaction: lost.Seen}
 	case !won.IsAnswer:
 		c.Won.State, c.Won.LastTransaction = cmp.Or(won.Reason, binding.Deleted), max(won.EndAt, won.LastTransaction)
@@ -243,7 +250,7 @@ func claimOf(x *copies.Fact) binding.Claim {
 	return binding.Claim{Source: x.Server.SourceName, Agent: x.Server.Agent, DUID: bytes.Clone(x.DUID), IAID: x.IAID, Valid: x.Valid, LastTransaction: x.LastTransaction}
 }
 
-// DoubtsAsEvents yields the IPv4 conflicts of two clients.
+// DoubtsAsEvents yields a Doubt event for each conflict between two clients of an IPv4 address.
 func (v FactsView) DoubtsAsEvents(yield func(leaseevent.Event) bool) {
 	for _, c := range v.Conflicts().Rows {
 		e := leaseevent.Event{Kind: leaseevent.Doubt, Reason: leaseevent.Conflict, Source: c.Lost.Source, DUID: c.Lost.DUID, Prefix: c.Key.Prefix,

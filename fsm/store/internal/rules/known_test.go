@@ -2,10 +2,11 @@ package rules_test
 
 import "testing"
 
-// Some rare inputs go wrong. Each needs three faults at once, or a wrong clock with another fault, and the client's next renewal settles it.
-// Search for knownCase to list them.
+// The rules are known to give a wrong answer for some rare inputs. Each of these inputs needs three faults at once, or a wrong clock and another fault.
+// The client's next renewal corrects the answer. To list these inputs, search for knownCase.
 
-// knownCase checks that such an input still goes wrong, so that the list stays true.
+// knownCase marks an input for which the rules are known to give a wrong answer. It fails the test if the answer is right, so that the list of known cases
+// stays up to date.
 func knownCase(t *testing.T, isRight bool, what string) {
 	t.Helper()
 	if isRight {
@@ -13,7 +14,7 @@ func knownCase(t *testing.T, isRight bool, what string) {
 	}
 }
 
-// wantAfterRenewal lets the client of v renew at both servers, by right clocks.
+// wantAfterRenewal lets the client of v renew its lease at the given number of servers, with correct clocks. It checks that the store then has that lease.
 func (s pairOfServers) wantAfterRenewal(t *testing.T, v version, servers int) {
 	t.Helper()
 	s.Now += 20_000

@@ -20,7 +20,7 @@ func (r *Rules) ChooseLink(e *record.Entry, duid []byte) binding.LinkID {
 	return r.chooseLinkWith(e, anchor)
 }
 
-// chooseLinkWith is ChooseLink for a lease whose anchor is known already.
+// chooseLinkWith is like ChooseLink, but the caller passes the anchor: the link of the client's lowest unrelayed address, or 0.
 func (r *Rules) chooseLinkWith(e *record.Entry, anchor binding.LinkID) binding.LinkID {
 	a := e.Address()
 	f := link.Facts{Source: r.Sources.At(e.Source).Name, Name: e.LinkName, Prefix: a.Prefix(), Delegated: e.Delegated(), Anchor: anchor}
@@ -52,7 +52,8 @@ func (r *Rules) findAnchor(number uint16, duid []byte) (id binding.LinkID) {
 	return id
 }
 
-// MovePrefixesWithAddress moves the client's unrelayed prefixes to their anchor. Call it after the client's lease e has begun, changed or ended.
+// MovePrefixesWithAddress moves the client's delegated prefixes that came through no relay to the link of the client's lowest unrelayed address. Call it
+// after the client's lease e has begun, changed or ended, because that may change which address is the lowest.
 func (r *Rules) MovePrefixesWithAddress(duid []byte, e *record.Entry) {
 	if e.Delegated() || len(e.Chain) > 0 || e.IPv4() {
 		return // e is no anchor
@@ -77,15 +78,15 @@ func (r *Rules) MovePrefixesWithAddress(duid []byte, e *record.Entry) {
 	}
 }
 
-// MoveToItsLink moves a lease to the link that it belongs on, if it is not there.
+// MoveToItsLink moves the active lease with this key to the link that it belongs on, unless the lease is already on that link.
 func (r *Rules) MoveToItsLink(key record.EntryKey) {
 	if old, found := r.Table.Get(key); found && !old.Ended() {
 		r.moveTo(r.ChooseLink(&old, key.DUID), key, &old)
 	}
 }
 
-// moveTo moves a lease to the given link. old is a copy of the lease. If the running sweep is about to end the lease, a move could hide it: the
-// sweep may have passed the new link already.
+// moveTo moves a lease to the link home. The parameter old is a copy of the lease. A lease that the running sweep is about to end is not moved: the sweep
+// may already have passed the new link, and would then miss the lease.
 func (r *Rules) moveTo(home binding.LinkID, key record.EntryKey, old *record.Entry) {
 	if home == record.LinkOf(key.Place) {
 		return

@@ -31,7 +31,8 @@ func (r *Rules) removeLink(by *source.Reporter, label string) Outcome {
 	return min(r.applyLinkChange(r.Links.RemoveFor(by.Name, by.LinkAgent(), label)), r.applyLinkChange(r.Links.Remove(by.Name, label)))
 }
 
-// applyLinkChange schedules a review if a change of the link table may move leases.
+// applyLinkChange handles the effect of a change of the link table. If stored leases may belong on other links afterwards, it schedules a review, which
+// finds and moves them.
 func (r *Rules) applyLinkChange(effect link.Effect) Outcome {
 	if effect.None() {
 		return Unchanged

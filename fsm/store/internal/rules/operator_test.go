@@ -17,10 +17,11 @@ func TestEndOfAnotherClientAfterACompleteList(t *testing.T) {
 	s.WantLeases(t, "the former client's end has come late", 1)
 }
 
-// A healed pair has overwritten the lease of client 1, and the winner has left.
+// After a split, the lease of client 2 has overwritten that of client 1, and client 2 has then released the address. Client 1 may still use the address.
+// Only an operator's request to forget leases ends that doubt; renaming or retiring the agent does not.
 func TestOnlyAnOperatorsWordEndsTheDoubtAboutALoser(t *testing.T) {
 	for name, tc := range map[string]struct {
-		forget   *store.Forget // nil: the agent gets the name of its server
+		forget   *store.Forget // if nil, the agent is renamed instead
 		wantGone bool
 	}{
 		"its agent is renamed":   {},

@@ -289,7 +289,8 @@ func TestCopyFromTheReturningPartnerBringsNoFormerPort(t *testing.T) {
 	}
 }
 
-// Two agents list one restored database in turns. Then the client renews by unicast, and the server repeats the port that it has stored.
+// A client has moved to port b, and the database is then restored to a backup with port a. Two agents take turns listing that database. Then the client
+// renews by unicast, and the server repeats its stored port a. The lease must stay at port b.
 func TestRestoredDatabaseBringsNoFormerPort(t *testing.T) {
 	s, a, b := storetest.NewDriver(), storetest.Run("a", 1), storetest.Run("b", 2)
 	s.SetLevel(level.Max)

@@ -13,8 +13,9 @@ import (
 // is overdue, for at most the grace time. Readers see that from Entry.GraceUntil at once. A tick also marks the entry, for two reasons: it
 // must not be found due again and again, and subscribers need a change, because their copy of the lease runs out.
 
-// RecheckAfter is the time, in milliseconds, between two checks of a lease that is overdue although its source is complete. That happens if the
-// agent could not send the lease, if the server has lost the lease, or if another source with a claim is not complete yet.
+// RecheckAfter is the time, in milliseconds, between two checks of a lease that stays overdue although its source is complete. A lease stays overdue like
+// that in three cases: the agent could not send the lease, the server has lost the lease, or another source that has a claim to the lease is not complete
+// yet.
 const RecheckAfter = 30_000
 
 // isOverdue reports whether a lease that has run out must be kept.
@@ -37,7 +38,8 @@ func (r *Rules) lacksProof(e *record.Entry, t binding.Time) bool {
 		return false
 	case r.Sources.MayHaveRenewed(src, e, t):
 		return true
-	case max(r.Clock, e.Expiry()) < src.KeepsLostUntil(e.Generation, e.LastTransaction, e.Valid): // the server may have lost the renewal
+	// The server has lost data, and that data may have included a renewal that is still valid.
+	case max(r.Clock, e.Expiry()) < src.KeepsLostUntil(e.Generation, e.LastTransaction, e.Valid):
 		return true
 	}
 	return e.HasOtherClaims() && !r.ClientHasLeft(&e.OtherClaims, e) && r.Sources.MayHaveRenewed(r.Sources.At(e.OtherClaims.Source), e, t)
@@ -113,8 +115,8 @@ func (r *Rules) isDueEarlier(src *source.Source, e *record.Entry) bool {
 	return !src.AwaitProofPast(r.latestEnd(e)) && e.Until > r.Clock+RecheckAfter
 }
 
-// ClientHasLeft reports whether the client has moved from the source of the claim x to the source that owns the lease e. That is assumed if the
-// client renewed e after the last look at x's source, and if x is from a different transaction.
+// ClientHasLeft reports whether the client has moved from the source of the claim x to the source that owns the lease e. Such a move is assumed if two
+// conditions hold: the client renewed e after the last look at the source of x, and x is from a different transaction than e.
 func (r *Rules) ClientHasLeft(x *record.Claim, e *record.Entry) bool {
 	otherTransaction := max(x.Expiry()-e.Expiry(), e.Expiry()-x.Expiry()) > record.ExpiryRounding
 	return x.Source != e.Source && e.LastTransaction > r.Sources.At(x.Source).ProvenUntil() && otherTransaction

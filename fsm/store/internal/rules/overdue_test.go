@@ -28,7 +28,7 @@ func TestALeaseIsOverdueUntilItsSourceIsComplete(t *testing.T) {
 		at      binding.Time
 		valid   uint32
 		changed bool
-	}{{19_000, 20, true}, {20_000, 20, false}, {29_000, 20, true}, {34_000, 20, false}} { // the patrol extends it before it runs out
+	}{{19_000, 20, true}, {20_000, 20, false}, {29_000, 20, true}, {34_000, 20, false}} { // the patrol extends the lease at 19 s, before it runs out at 20 s
 		s.Now = t0 + step.at
 		s.Settle()
 		s.Restart(t)
@@ -120,7 +120,9 @@ func TestNoLeaseInUseEndsByTheClock(t *testing.T) {
 				each(func(s *storetest.Driver) { s.Looked("x", "a", proof.None) })
 				if rapid.Bool().Draw(t, "settle") {
 					each((*storetest.Driver).Settle)
-					each((*storetest.Driver).Settle) // a walk that began before the look has passed leases; the next tick begins another
+					// Settle twice. A walk over the overdue leases that began before the look has already passed some of them, and the next tick begins a
+					// new walk.
+					each((*storetest.Driver).Settle)
 					for n, at := range granted {
 						if _, ok := stores[0].Active(n); ok != (now < at+20_000) {
 							t.Fatalf("lease %d is active: %v, %d ms after its last transaction", n, ok, now-at)

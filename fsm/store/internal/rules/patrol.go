@@ -10,11 +10,12 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
 
-// While an IPv6 source lacks proof, ticks walk over all leases again and again. This patrol does what no index can find:
+// While an IPv6 source has no recent proof that the cluster has all its leases, ticks walk over all leases again and again. This walk is the patrol. It
+// does three tasks for which the table has no index:
 //
 //   - It extends a lease that is about to become overdue, so that subscribers get the new lifetime before the old one ends.
-//   - It finds an overdue lease that a newer lease contradicts. Overdue is a guess, and gives way to knowledge.
-//   - At level 14, it ends a presumed lease as soon as its agent has looked.
+//   - It ends an overdue lease that a newer lease contradicts, because an overdue lease is only assumed to be in use.
+//   - At level 14, it ends a presumed lease (see record.Presumed) as soon as a look shows that the server does not have it.
 
 const (
 	// extendAhead is how many milliseconds before its expiry a lease may be extended. ExtendFrom limits this to a third of the lifetime, because
@@ -23,7 +24,7 @@ const (
 	// patrolRate is the average number of entries that the patrol reads in a millisecond of cluster time. With ten million entries, a round takes
 	// about half of extendAhead.
 	patrolRate = 64
-	// LookupCost is the work of one lookup in an index, counted in entries read.
+	// LookupCost is the cost of one lookup in an index, expressed as the number of entries that a walk reads for the same work.
 	LookupCost = 4
 )
 
@@ -78,7 +79,7 @@ func (r *Rules) patrolLeases(limit int, c *Counts) {
 // patrolFindings collects what one step of the patrol will change. The table must not change during a walk.
 type patrolFindings struct {
 	anyOverdue bool              // whether any IPv6 lease is overdue
-	over       []record.EntryKey // overdue leases that end
+	over       []record.EntryKey // overdue leases that must end
 	toggled    []record.EntryKey // leases whose extension begins or ends
 	presumed   []record.EntryKey // leases that their agents have not found
 	work       int               // in entries read
@@ -152,7 +153,7 @@ func (r *Rules) isSuperseded(place uint64, duid []byte, e *record.Entry) (supers
 			superseded = superseded || newer && r.hasWholeTransaction(x) && !r.mayBeOtherDevice(e, record.LinkOf(place), rec.Chain(x), record.LinkOf(at))
 		}
 		records++
-		return !superseded && records < LookupCost // a client may have thousands of leases
+		return !superseded && records < LookupCost // read only a few records, because a client may have thousands of leases
 	})
 	return superseded
 }

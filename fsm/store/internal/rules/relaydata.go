@@ -11,8 +11,8 @@ import (
 // reports the lease without relays until the next renewal, and no query by relay-id or remote-id would find it. So a lease that is reported
 // without relays keeps those that it had.
 
-// KeepsRelays reports whether the reported lease e inherits the relays of old, the stored entry of the same address and client. IAID and link
-// must be the same.
+// KeepsRelays reports whether the lease e, if it was reported without relay data, inherits the relay data of old. The parameter old is the stored entry of
+// the same address and client. Both must have the same IAID and the same link, and the client must not have moved to other relays.
 func (r *Rules) KeepsRelays(duid []byte, e *record.Entry, newLink binding.LinkID, old *record.Entry, oldLink binding.LinkID) bool {
 	if len(e.Chain) > 0 || len(old.Chain) == 0 || !SameIA(e, old) {
 		return false

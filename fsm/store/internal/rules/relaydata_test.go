@@ -81,7 +81,8 @@ func TestEndThatIsKeptForItsRelaysBlocksNothing(t *testing.T) {
 	s.WantOwners(map[int]string{2: "east"})
 }
 
-// TestClientReturnsInTheSecondOfItsRelease: an agent that has restarted meanwhile reports the new lease. An older lease stays ended.
+// TestClientReturnsInTheSecondOfItsRelease: a client releases its lease, and gets it again within the same second. An agent that has restarted meanwhile
+// lists the new lease, which must become active. A listed lease that is older than the released one must stay ended.
 func TestClientReturnsInTheSecondOfItsRelease(t *testing.T) {
 	for second, want := range map[int]map[int]string{900: nil, 998: nil, 999: {1: "north"}, 1000: {1: "north"}} {
 		s := storetest.NewSite(t)
@@ -90,7 +91,7 @@ func TestClientReturnsInTheSecondOfItsRelease(t *testing.T) {
 		s.Send(north, endOf(storetest.PrefixOf(1, func(b *binding.Binding) { b.LastTransaction = 1_000_200 }), binding.Released))
 		s.List(north2, storetest.PrefixOf(1, atSecond(second)))
 		if second <= 999 {
-			s.WantOwners(nil) // the other server of a pair has not heard of the release yet
+			s.WantOwners(nil) // the partner has not got the release yet, so its copy must not bring the lease back
 		}
 		restarted := north
 		restarted.Epoch = 9

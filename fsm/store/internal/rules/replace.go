@@ -6,13 +6,14 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 )
 
-// ReplaceMissing ends a client's missing leases when the client gets the new lease e for the same identity association. They get the state Expired,
-// so that a late report can bring them back: the transaction that granted e may also have renewed them.
+// ReplaceMissing ends the missing leases of a client that has got the new lease e for the same identity association. A lease is missing if its server no
+// longer lists it, but may only have lost it. The ended leases get the state Expired, so that a late report can bring them back: the transaction that
+// granted e may also have renewed them.
 //
-// Only the end of a resync shows which leases are missing. Until then, older leases are only marked as replaced. A new report of such a lease clears
-// the mark. The sweep ends the missing leases that are still marked.
+// While a resync is running, it is not yet known which leases are missing. So the client's older leases are then only marked as replaced. A new report of
+// such a lease clears the mark. After the resync, the sweep ends the missing leases that still have the mark.
 func (r *Rules) ReplaceMissing(by *source.Reporter, home binding.LinkID, duid []byte, e *record.Entry) {
-	if e.IAID == 0 { // a feeder that knows no IAIDs sends 0, so e may be of another identity association
+	if e.IAID == 0 { // a feeder that knows no IAIDs sends 0, so e may belong to another identity association than the older leases
 		return
 	}
 	if !by.MayLackLeases() {

@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
 
-// This file applies what a source reports. Leases and their ends go on to the Decision.
+// This file applies the changes that a source reports. It passes reported leases and ends to the Decision of the current format level.
 
 // Batch holds the changes of one source from one log entry. Store.Apply keeps no reference to the slices in a Batch.
 type Batch struct {

@@ -13,37 +13,41 @@ type Rules struct {
 	Table   *table.Table
 	Sources *source.Set
 
-	Level14    Decision      // decides until the log reaches format level 15
-	Derived    *Derived      // decides from then on
-	Patrol     source.Patrol // how far the patrol has come
-	Reselected binding.Time  // when a changed link last made a link-address select other links
-	relinked   bool          // whether the current log entry has changed links: see reviewAtOnce
+	Level14    Decision      // the Decision that is used below format level 15
+	Derived    *Derived      // the Decision that is used from format level 15 on
+	Patrol     source.Patrol // the position of the patrol's walk over all leases (see patrol.go)
+	Reselected binding.Time  // the last time at which a change of links made some link-address select other links
+	relinked   bool          // the current log entry has changed links, so reviewAtOnce must run a step of the review
 }
 
-// New returns the rules for a table of leases, and the sources that feed it. The caller sets Level14.
+// New returns the rules for a table of leases and the sources that report them. The caller must set the field Level14.
 func New(leases *table.Table, sources *source.Set) *Rules {
 	r := &Rules{Context: sources.Context, Table: leases, Sources: sources}
 	r.Derived = &Derived{Rules: r, servers: sources.Servers()}
 	return r
 }
 
-// Decision says which lease an address has, if reports differ. It has two implementations only while level 14 is the floor.
+// Decision decides which lease an address has when reports disagree. There is one implementation for format level 14, and one for level 15. The first is
+// needed only as long as level 14 is the oldest supported level.
 type Decision interface {
 	ApplyLease(by *source.Reporter, b *binding.Binding, hint table.Hint) Outcome
 	EndReported(by *source.Reporter, c *binding.Change) Outcome
 	// Sweep continues the sweep of a source, and returns how much of limit it has used.
 	Sweep(src *source.Source, limit int, c *Counts) int
-	// Tidy does at most limit steps of the work that is due by the clock, and reports whether more is due.
+	// Tidy removes the Decision's own records that are no longer needed, in at most limit steps. It reports whether more such work is due.
 	Tidy(limit int) (more bool)
 
-	// SettleDue may end or keep a lease that is due. If it does neither, the lease counts as run out.
+	// SettleDue is called first when the time for checking an active lease has come. It sets isSettled if it has handled the lease, by ending or by
+	// keeping it. Otherwise the caller treats the lease as run out.
 	SettleDue(key record.EntryKey, old *record.Entry) (isSettled, hasEnded bool)
-	// IsDeleted reports whether a presumed lease must end. The store keeps such a lease only because a server may still have it.
+	// IsDeleted reports whether e is a presumed lease that must end. A presumed lease was deleted at one server, and is kept only because the partner may
+	// still have it.
 	IsDeleted(e *record.Entry) bool
-	// Expire is called for a lease that has run out, and is not overdue. It reports whether the lease has ended.
+	// Expire handles a lease that has run out, and need not be kept as overdue. It reports whether the lease has ended.
 	Expire(key record.EntryKey) bool
 
-	// MarkReplaced and EndReplaced say that a lease's client has got another lease: see ReplaceMissing.
+	// MarkReplaced and EndReplaced are called by ReplaceMissing when the client of a lease has got another lease in its place. MarkReplaced marks the old
+	// lease, so that it ends if the running resync does not list it. EndReplaced ends an old lease that is already missing.
 	MarkReplaced(key record.EntryKey)
 	EndReplaced(by *source.Reporter, key record.EntryKey)
 }
@@ -55,7 +59,7 @@ func (r *Rules) decision() Decision {
 	return r.Level14
 }
 
-// SweepShare is how many entries a walk may read for each entry that a tick may change.
+// SweepShare limits the reading in a tick. For each entry that the tick may change, a walk over the leases may read SweepShare entries.
 const SweepShare = 16
 
 // Counts holds the results of one write to the store.
@@ -81,7 +85,7 @@ func (c *Counts) Add(d Counts) {
 // Outcome is the result of applying one change.
 type Outcome uint8
 
-// The values of Outcome: see Counts.
+// These are the values of Outcome. Each has the same meaning as the field of Counts with the same name.
 const (
 	Changed Outcome = iota
 	Unchanged

@@ -8,10 +8,11 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/table"
 )
 
-// After a resync, and at an operator's request, ticks walk over the leases of a source. source.Source.StateAfterSweep says which of these leases the
-// source now lacks.
+// A sweep is a walk over the leases of a source, which ticks do in parts. It follows a resync or an operator's request, and ends the leases that the
+// source no longer has. source.Source.StateAfterSweep decides which leases these are.
 
-// Sweep continues the sweep of a source: first over the leases, and then over the facts. Loading an address applies what the resync has shown.
+// Sweep continues the sweep of a source, and returns how much of limit it has used. The sweep walks first over the leases, and then over the stored facts.
+// It only has to load and store each affected address, because loadFacts applies the result of the resync.
 func (r *Derived) Sweep(src *source.Source, limit int, c *Counts) (used int) {
 	before := r.Table.Sums.Active
 	at, isInFacts := table.FactsKeyIn(&src.Swept)
@@ -36,7 +37,8 @@ func (r *Derived) Sweep(src *source.Source, limit int, c *Counts) (used int) {
 	return used
 }
 
-// sweepLeases continues a sweep over the active leases. It returns how much of limit it has used, and whether it has passed the last lease.
+// sweepLeases continues the first phase of a sweep, which walks over the active leases. It returns how much of limit it has used, and whether the walk has
+// reached the end.
 func (r *Derived) sweepLeases(src *source.Source, limit int) (used int, isDone bool) {
 	var affected []record.Address
 	looked := 0

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// newPairAtTheFloor is storetest.NewPair with the rules of the last release.
+// newPairAtTheFloor is like storetest.NewPair, but the store uses the rules of format level 14, the level of the last release.
 func newPairAtTheFloor(changes ...binding.Change) (s *storetest.Driver, a, b store.Statement) {
 	s, a, b = storetest.Drive(store.New()), storetest.Run("a", 1), storetest.Run("b", 2)
 	s.State6("x", a, changes...)
@@ -30,7 +30,7 @@ func TestUpgradeKeepsTheDoubtsOfLevel14(t *testing.T) {
 	looks := storetest.Looks{"x": {storetest.Fresh("a", proof.Updated), storetest.Fresh("b", proof.Updated)}}
 	for name, tc := range map[string]struct {
 		overwrites, releases bool
-		want                 string // for the address, and for client 1
+		want                 string // the result of Judged: one letter for the address, and one for client 1; "?" means in doubt
 		leases               uint64
 	}{
 		"a still has the loser":   {want: "? ?", leases: 1},

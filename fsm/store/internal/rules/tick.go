@@ -27,14 +27,17 @@ func (r *Rules) Tick(limit int) (c Counts, more bool) {
 		if left > 0 {
 			left -= r.reviewOverdue(src, left, &c)
 		}
-		r.Sources.ReviewCoverage(src, src.Proof.Pushed) // no look comes for a pushed list, nor while all agents are away
+		// Looks normally update the coverage. The tick must do so too, because no look comes for a source whose leases a command has pushed, or while all
+		// agents of a source are down.
+		r.Sources.ReviewCoverage(src, src.Proof.Pushed)
 	}
 	if left > 0 {
 		r.patrolLeases(left, &c)
 	}
 	r.removeLinks(min(limit*reviewShare, source.RetireLimit))
 	r.relinked = false
-	r.Review(min(limit, reviewLimit)) // only the review moves leases, so it has its own budget, which sweeps cannot use up
+	// The review gets its own budget, so that sweeps cannot use it up. Nothing else moves leases to their new links.
+	r.Review(min(limit, reviewLimit))
 	return c, r.decision().Tidy(left) || r.hasWork(horizon)
 }
 

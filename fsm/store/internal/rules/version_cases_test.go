@@ -11,7 +11,8 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// TestWhoseLeaseIsTrue is a table of cases: what has happened, what the cluster sees of it, and which lease the customer holds.
+// TestWhoseLeaseIsTrue checks which lease the store chooses when reports disagree. Each case says what has really happened, which reports the cluster
+// gets, and which lease the customer really has.
 func TestWhoseLeaseIsTrue(t *testing.T) {
 	type report struct {
 		server, way int
@@ -379,7 +380,9 @@ func TestLoserOfASplitReturnsWhenBothServersHaveIt(t *testing.T) {
 		}
 		s.LookAfter(5_000, "a")
 		s.play(1, reloaded, first, 0, 13)
-		if _, isStored := s.stored(first); want { // the later client has left unseen, and keeps the answer until the first renews
+		// In these cases the answer is known to be wrong. The later client has left without a report, so the store keeps its lease until the first client
+		// renews.
+		if _, isStored := s.stored(first); want {
 			knownCase(t, isStored, happened)
 		} else if isStored {
 			t.Errorf("after %s, the first client has the lease", happened)
@@ -499,7 +502,8 @@ func TestNextClientByAClockThatOnlyItsServerHas(t *testing.T) {
 		_, hasItAtOnce := s.stored(next)
 		s.LookAlone(10, proof.Apart, "b")
 		s.play(0, reloaded, first, 0, 10)
-		if _, keepsIt := s.stored(next); end == deleted { // that may have been a wipe
+		// The answer is known to be wrong after a deletion, because the store cannot tell whether the client or an operator has caused it.
+		if _, keepsIt := s.stored(next); end == deleted {
 			knownCase(t, hasItAtOnce || keepsIt, "after a deletion")
 			s.wantAfterRenewal(t, next, 2)
 			continue
@@ -530,7 +534,8 @@ func TestEndedLeaseDoesNotFollowADeletion(t *testing.T) {
 	}
 }
 
-// The loser's agent is late, so its lease is never the answer while the winner is there.
+// In a split, two clients get the same prefix. The earlier lease is reported last, so it loses at once and is not stored as the answer. It must become the
+// answer when the later client releases the prefix.
 func TestLateLoserOfASplitOutlivesTheWinner(t *testing.T) {
 	for _, second := range []int{10, -10} {
 		s, first, next := newPairOfServers(), version{1, 1, second}, version{2, 1, 20}
@@ -547,7 +552,8 @@ func TestLateLoserOfASplitOutlivesTheWinner(t *testing.T) {
 	}
 }
 
-// The pair heals, and overwrites the loser with the winner's released lease. Its client still uses the prefix.
+// In a split, two clients get the same prefix, and the later client releases it. When the pair heals, that released lease overwrites the lease of the
+// first client. The first client still uses the prefix, so it must keep its lease.
 func TestLoserKeepsItsRouteAfterBothLeasesOfASplit(t *testing.T) {
 	s, first, next := newPairOfServers(), version{1, 1, 0}, version{2, 1, 20}
 	s.play(0, reloaded, first, 0, 9)

@@ -52,7 +52,8 @@ func (r *Rules) noteLoser(stored *table.Stored, e *record.Entry, sameLease bool)
 		claims = r.claimsAfterLoss(&stored.Entry, e)
 	} else {
 		claims = r.claimsExcept(&claims, &stored.Entry, e)
-		if own, isInherited := stored.Entry.FindHeirClaim(); isInherited { // or the owner would count as a holder
+		// Keep the claim that marks the lease as inherited. Without that claim, the owner would seem to have reported this version of the lease.
+		if own, isInherited := stored.Entry.FindHeirClaim(); isInherited {
 			claims.Add(own, own.Source)
 		}
 	}
@@ -104,7 +105,9 @@ func (r *Rules) findHeir(e *record.Entry, deleter *source.Agent, dated binding.T
 		}
 	}
 	heir, looksSoon := r.Sources.PresumePartner(e, deleter, dated)
-	return heir, looksSoon || r.Sources.Grace > 0 // without a grace time no tick waits for a look, so an absent agent's next resync decides
+	// Without a grace time, no tick waits for a look. So if the heir's agent is away, the lease is not marked as presumed, and that agent's next resync
+	// decides whether the lease ends.
+	return heir, looksSoon || r.Sources.Grace > 0
 }
 
 // hasClaim reports whether the server of an agent is among those that have reported the lease e.
@@ -153,8 +156,8 @@ func (r *Rules) staysPresumed(e *record.Entry) bool {
 // after it has only lost its connection. Near its expiry the lease stops being presumed, so that the patrol can extend it.
 func (r *Rules) keepPresumed(key record.EntryKey, old *record.Entry) {
 	latest := rules.ExtendFrom(old.Expiry(), old.Valid)
-	latest += (old.Expiry() - latest) / 2 // that leaves the time for a round of the patrol
-	// After an outage, an agent that seems to be away may look in the next moment.
+	latest += (old.Expiry() - latest) / 2 // this leaves the patrol time for one round before the lease expires
+	// Check again soon even if the agent seems to be away. After an outage, the agent may look at any moment.
 	until, isNearExpiry := min(r.Clock+r.timeForALook(old), latest), r.Clock >= latest
 	r.Table.Edit(key, func(e *record.Entry) {
 		if e.Until = until; isNearExpiry {
@@ -170,7 +173,9 @@ func (r *Rules) outlivesEnd(end, e *record.Entry, sameClient bool) bool {
 	switch {
 	case a == nil || !end.Ended() || e.Expiry() <= r.Clock:
 		return false
-	case e.IPv4() && r.Sources.ContestsAreScarce(): // a stale lease costs less than doubt about all
+	// Accept the lease instead of using another contest. A lease that may be stale does less harm than a full list of contests, which puts all free
+	// addresses of a source in doubt.
+	case e.IPv4() && r.Sources.ContestsAreScarce():
 		return true
 	case end.State != binding.Deleted || !sameClient:
 		return false
@@ -209,6 +214,6 @@ func (r *Rules) changeOwner(by *source.Reporter, key record.EntryKey, old record
 	e.Change = r.Table.NextChange(key.Place, r.Clock)
 	r.EmitChange(by, key.Place, key.DUID, &old, &e)
 	r.ReplaceVersion(key.Place, key.DUID, old, &e)
-	r.MoveToItsLink(key) // the other source may have another link for it
+	r.MoveToItsLink(key) // the new owner's source may assign the lease to another link
 	r.MovePrefixesWithAddress(key.DUID, &e)
 }

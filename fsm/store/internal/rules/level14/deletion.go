@@ -39,7 +39,7 @@ func (r *Rules) findDeleted(a record.Address) (e record.Entry, found bool) {
 	return e, false
 }
 
-// Tidy forgets some deletions that are over.
+// Tidy checks a few of the remembered deletions. It forgets a deletion if the lease has ended, or if the deleting server has the lease again.
 func (r *Rules) Tidy(int) (more bool) {
 	left := deletionsPerTick
 	for a := range r.deletions { // the order is random, so each gets its turn
