@@ -16,10 +16,10 @@ type Claim struct {
 	expires    uint32 // when its version of the lease runs out, in seconds of cluster time
 	LinkName   []byte // its name for the link
 
-	Further []byte // the further claims, as they are encoded
+	Further []byte // the claims after this first one, in encoded form
 }
 
-// MaxAgents is how many agents of one source the store knows.
+// MaxAgents is the maximum number of agents that the store keeps for one source.
 const MaxAgents = 32
 
 // The encoding of a claim, behind the address of an entry that has the bit packedClaims:
@@ -172,19 +172,19 @@ func (e *Entry) FindHeirClaim() (claim Claim, found bool) {
 	return Claim{}, false
 }
 
-// SetExpiry sets what Expiry returns, rounded up to a second.
+// SetExpiry sets when the server's version of the lease runs out. A claim stores whole seconds, so the expiry becomes the first whole second after t.
 func (x *Claim) SetExpiry(t binding.Time) { x.expires = uint32(min(max(t/1000+1, 0), math.MaxUint32)) }
 
-// SecondsAfter returns by how much the claim x outlasts that of the lease's owner. If the two have one lifetime, that is the difference of
-// their stamps.
+// SecondsAfter returns how many seconds the claim x expires after the claim of the lease's owner. The result is negative if x expires earlier. If both
+// versions of the lease have the same lifetime, the result is also the difference of their stamps.
 func (x *Claim) SecondsAfter(owner *Claim) int64 { return int64(x.expires) - int64(owner.expires) }
 
-// SetSecondsAfter sets what SecondsAfter returns.
+// SetSecondsAfter sets the expiry of the claim x to the given number of seconds after the expiry of the owner's claim.
 func (x *Claim) SetSecondsAfter(owner *Claim, seconds int64) {
 	x.expires = owner.expires + uint32(seconds)
 }
 
-// Equal reports whether two values have the same claims, in the same order.
+// Equal reports whether x and y, with their further claims, are the same claims in the same order.
 func (x *Claim) Equal(y *Claim) bool {
 	isSameFirst := x.Source == y.Source && x.Generation == y.Generation && x.expires == y.expires
 	return isSameFirst && bytes.Equal(x.LinkName, y.LinkName) && bytes.Equal(x.Further, y.Further)
