@@ -95,11 +95,11 @@ func (w *world) noteHealth() {
 		isCutOff := func(n *node) bool { return !n.computer.off && !w.reaches(c.program, n.program, c.port) }
 		c.offering.note(c.works() && !slices.ContainsFunc(w.nodes[:], isCutOff))
 	}
-	hasWatches := w.settings.level == 0 // older format levels have none
+	hasWatches := w.settings.level == 0 // level 0 means the newest format level. Older levels do not track whether an agent watches
 	w.unwatched.note(hasWatches && !slices.ContainsFunc(w.agents, w.mayReachCluster))
 }
 
-// mayReachCluster reports whether an agent runs, and a line to any node is open.
+// mayReachCluster reports whether the agent c works, and its network path to at least one node is open.
 func (w *world) mayReachCluster(c *client) bool {
 	return c.works() && slices.ContainsFunc(w.nodes[:], func(n *node) bool { return w.network.isOpen(c.computer.machine, n.computer.machine, c.port) })
 }

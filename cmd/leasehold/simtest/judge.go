@@ -180,7 +180,8 @@ func (w *world) judgeLease(a *answer, l *lease) {
 		if a.only.IsValid() && own.why != "" && a.pair.excuseLostLease(l) == "" && !n.answers.IsZero() && a.asked.Sub(n.answers) > longestRefusal {
 			w.judgeSilence(a, l)
 		}
-	case mayBeBehind && isFormer && n.lastComplete.Before(l.corrected): // the renewal is not delivered to this node
+	// The lease had wrong times, and a later renewal has corrected them. This node may not have received that renewal yet.
+	case mayBeBehind && isFormer && n.lastComplete.Before(l.corrected):
 		w.countExcuse(misdated)
 	case mayBeBehind:
 		w.countCheck(a, l, own)

@@ -8,8 +8,9 @@ import (
 // The servers may lose a DHCPv4 lease that no agent has read. No node can then return that lease. But if the agents can see that data is missing,
 // the cluster must not call the address free (docs/ipv4.md, A source in doubt). This file decides whether the agents could see the loss.
 
-// noteVisibleLosses marks the lost leases whose loss the agents can see. A loss is visible if it also took a lease that the cluster has. The servers
-// must still lack that second lease after all agents have listed their leases again.
+// noteVisibleLosses marks the lost leases whose loss the agents can see. The agents can see a loss if the servers lost a second lease at the same
+// moment, and the cluster has that second lease. The second lease must still be missing at the servers after all agents have listed their leases
+// again.
 func (p *pair) noteVisibleLosses() {
 	if !p.ipv4 || p.anyServer(func(s *server) bool { return !s.proves() || !s.hasDelivered(s.lost) }) {
 		return
@@ -22,8 +23,8 @@ func (p *pair) noteVisibleLosses() {
 	}
 }
 
-// isPlainlyMissing reports whether a lease in use is visibly missing. The cluster must have its newest transaction, but no server has that
-// transaction, and no server has ended the lease.
+// isPlainlyMissing reports whether the agents can see that the lease l, which is in use, is missing at the servers. That is the case if the cluster
+// must have received the lease's newest transaction, no server has that transaction, and no server has ended the lease.
 func (p *pair) isPlainlyMissing(l *lease) bool {
 	isDelivered := l.renewalDue.After(l.renewed) && p.world.recovered.Before(l.renewed)
 	isRightlyDated := !p.hadWrongClockSince(l.renewed.Add(-p.world.settings.lifetime)) && !p.world.mayEndEarly(l.until)
@@ -31,7 +32,8 @@ func (p *pair) isPlainlyMissing(l *lease) bool {
 	return l.inUse() && isDelivered && isRightlyDated && !l.mayBeEnded && !isAtAServer
 }
 
-// owesDoubt reports whether an answer must not deny a lease that the servers have lost. The doubt may end if a server's data is replaced again.
+// owesDoubt reports whether the source must be in doubt about the lost lease l, for a query at the time asked. The answer must then not say that the
+// address is free. If a server's data was replaced again after the loss was seen, the doubt may have ended, and the result is false.
 func (p *pair) owesDoubt(l *lease, asked time.Time) bool {
 	isSeen := l.isGivenUp() && l.lossSeen.After(l.givenUp) && l.lossSeen.Before(asked)
 	mayBeBack := p.anyServer(func(s *server) bool { return s.wentBack.After(l.lossSeen) })

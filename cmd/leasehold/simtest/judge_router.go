@@ -28,7 +28,9 @@ func (w *world) judgeFollower(f *follower) {
 			continue
 		}
 		isLostInRecovery := !w.recovered.IsZero() && l.known[f.witness[l].port].IsZero()
-		if w.settings.noState && isLostInRecovery && f.started.After(f.witness[l].first) { // it cannot see that an answer is old (docs/lease-ends.md)
+		// A router that restarts without a state file cannot see that an answer is older than its routes. So it may lose a lease that the cluster has
+		// lost in a recovery (docs/lease-ends.md).
+		if w.settings.noState && isLostInRecovery && f.started.After(f.witness[l].first) {
 			delete(f.witness, l)
 		}
 		d := f.witness.demandOf(l, now)
@@ -37,7 +39,8 @@ func (w *world) judgeFollower(f *follower) {
 				d.raise(port, "it reaches a working majority that has the lease")
 			}
 		}
-		_, hasRoute := f.table[l.address] // a partial answer replaces no route of unknown age (docs/lease-ends.md)
+		// The loop below demands a route only if the router has none. A partial answer does not replace a route of unknown age (docs/lease-ends.md).
+		_, hasRoute := f.table[l.address]
 		hasAsked := f == w.router.routes && f.worksSince(now.Add(-halfLineFailover))
 		for i, n := range w.nodes {
 			if hasAsked && !hasRoute && w.router.answered[i].hasLasted(halfLineFailover) && n.witness.demandOf(l, f.started).why != "" {

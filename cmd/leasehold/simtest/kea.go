@@ -47,7 +47,7 @@ func (s *server) formatKeaRow(r record, e event) string {
 	case expired:
 		state = 2
 	}
-	if e == released && l.declined { // Kea keeps the address, without a client
+	if e == released && l.declined { // Kea keeps a line for a declined address, but without a client
 		return fmt.Sprintf("%v,,,%d,%d,1,0,0,,1,\n", l.address, s.pair.lifetime(), r.ended+s.pair.lifetime())
 	}
 	context := strings.ReplaceAll(encode(s.userContext(r)), ",", "&#x2c")

@@ -109,8 +109,8 @@ func (s *server) goBackTo(old data) {
 	s.pair.noteClocks() // an agent reads the old data before the next second begins
 }
 
-// writesFile is false from blockFile or editFile until the server stops. Its agent need not prove or deliver anything in that time
-// (docs/ipv4.md, A source in doubt).
+// writesFile reports whether the server writes its lease file. It is false after blockFile or editFile, until the server stops. During that time the
+// judges demand no proofs and no deliveries from the server's agent (docs/ipv4.md, A source in doubt).
 func (s *server) writesFile() bool { return s.inFile == nil }
 
 // blockFile lets a running server serve without a file. Kea cannot open a new one for its cleanup, dhcpd cannot put its new one in place, and
@@ -160,8 +160,8 @@ func (s *server) wipe() {
 	s.pair.noteGivenUp(s.pair.leases...)
 }
 
-// noteAgentStart notes which releases look like a loss to a new agent. These are the releases that the lease file no longer shows
-// (docs/lease-ends.md, If a lease is missing in a resync).
+// noteAgentStart marks the released leases that look like lost leases to an agent that starts. These are the leases whose release was not delivered,
+// and is no longer visible in the lease file (docs/lease-ends.md, If a lease is missing in a resync).
 func (s *server) noteAgentStart() {
 	for _, l := range s.pair.leases {
 		isNextLease := func(next *lease) bool { return next.address == l.address && next.client > l.client }

@@ -50,7 +50,8 @@ var circumstances = []struct{ name, before, between, after string }{
 	{name: "forgotten", before: "stop node3", after: "wait 2s; stop node1 node2; recover node3; start node1 node2 node3; wait 15s"},
 }
 
-// limits are the cells that cannot hold, by the ends of their names. Each has its words in docs/ipv4.md. The judges still watch them.
+// limits lists the cells of the table of mishaps in which the product cannot meet the demands of TestMishaps. A key is the end of a subtest's name.
+// Its value is the text with which docs/ipv4.md states that limit. The judges still check these cells.
 var limits = map[string]string{
 	"-then-unread/away":          lostByAll,
 	"-then-unread/forgotten":     lostByAll,

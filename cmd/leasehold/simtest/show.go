@@ -144,8 +144,8 @@ func (w *world) showRouter() []string {
 	return []string{text}
 }
 
-// calm waits until every node and the router have exactly the leases in use. All faults must have been mended before. A lease that a server
-// still has, or has lost, may stay until it runs out, and one lifetime longer (docs/lease-ends.md).
+// calm waits until every node and the router have exactly the leases in use. All faults must have been mended before the call. The wait can be long:
+// an unused lease that a server still has, or has lost, may stay in the cluster for one lifetime after it expires (docs/lease-ends.md).
 func (w *world) calm() {
 	var doubt time.Duration
 	w.with(func() { w.churn, w.unicast, doubt = false, false, w.pairs[1].longestLease() })

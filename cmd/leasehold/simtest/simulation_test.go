@@ -66,7 +66,8 @@ func TestLongScenarios(t *testing.T) {
 	playScenarios(t, "testdata/long")
 }
 
-// TestKnownCases plays rare coincidences that are not mended. The first line of each has words of the only fault that it may show.
+// TestKnownCases runs the scripts of rare, known faults that are not fixed. The first line of each script has a part of the message of its known
+// fault. Any other fault fails the test.
 func TestKnownCases(t *testing.T) {
 	slowtest.Skip(t)
 	files, err := filepath.Glob("testdata/known/*.txt")

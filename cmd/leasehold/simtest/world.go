@@ -57,7 +57,7 @@ type world struct {
 	guest      guest
 	verdict    verdict
 
-	unwatched     spell               // no agent can tell the cluster anything
+	unwatched     spell               // lasts while no agent can reach any node
 	majorities    [3]spell            // by the node that is left out: the other two are well, and reach each other
 	electing      time.Time           // until then the nodes may be replacing their leader
 	nodeTrouble   time.Time           // when the line, disk or power supply of a node last changed, or it was frozen or thawed
@@ -72,10 +72,10 @@ type world struct {
 // computer is a machine with its programs and its clock.
 type computer struct {
 	*machine
-	programs []*program // in the order of their start
+	programs []*program // in the order in which they start
 	booted   time.Time
 	clockSet time.Time    // when its clock was last set; guarded by world.mu
-	offset   atomic.Int64 // of its wall clock, in nanoseconds
+	offset   atomic.Int64 // how far the wall clock is ahead of the true time, in nanoseconds
 }
 
 func (c *computer) clockOffset() time.Duration { return time.Duration(c.offset.Load()) }
