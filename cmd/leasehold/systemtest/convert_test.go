@@ -18,7 +18,8 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// oldCluster is three nodes from before the last release. An agent of that time follows a lease file of Kea, and a script has pushed a lease.
+// oldCluster is a cluster of three nodes that run a version older than the last release. An agent of the same version follows a lease file of Kea, and
+// a script has pushed one lease.
 type oldCluster struct {
 	*localcluster.Cluster
 	t      *testing.T
@@ -40,7 +41,7 @@ func startOldCluster(t *testing.T, binary string) *oldCluster {
 		"subnet4": [{"id": 1, "subnet": "192.0.2.0/24", "pools": [{"pool": "192.0.2.1-192.0.2.250"}]}]}}`, c.file.Name()), 0o600))
 	agent := exec.Command(binary, "feed", "kea", "--leases", c.file.Name(), "--kea-config", conf, "--source", "kea4", cluster)
 	errtest.Must(t, agent.Start())
-	t.Cleanup(func() { _, _ = agent.Process.Kill(), agent.Wait() }) // it is killed
+	t.Cleanup(func() { _, _ = agent.Process.Kill(), agent.Wait() }) // Wait always fails for a killed process
 	push := exec.Command(binary, "feed", "push", "--source", "script", cluster)
 	push.Stdin = strings.NewReader(`{"address":"2001:db8::1","duid":"0003000102000000ff01","iaid":1,"valid":7200}` + "\n")
 	errtest.Must(t, push.Run())
@@ -50,7 +51,7 @@ func startOldCluster(t *testing.T, binary string) *oldCluster {
 	return c
 }
 
-// grant writes new leases into the file.
+// grant appends n new leases to the lease file.
 func (c *oldCluster) grant(n int) {
 	for range n {
 		c.leases++
@@ -67,7 +68,8 @@ func (c *oldCluster) requireLeases() {
 	requireSameState(c.t, c.Cluster)
 }
 
-// requireRefusal starts a stopped node with this version. It must print both ways, and change no file.
+// requireRefusal starts the stopped node n with the current version, which must refuse the old data. The node must print both ways to convert the
+// data, and must change no file.
 func (c *oldCluster) requireRefusal(n *localcluster.Node) {
 	c.t.Helper()
 	before := digestsOfFiles(c.t, n.DataDir())
@@ -93,7 +95,7 @@ func digestsOfFiles(t *testing.T, dir string) map[string][sha256.Size]byte {
 	return digests
 }
 
-// rollTo upgrades one node after the other, while the server grants leases.
+// rollTo upgrades one node after the other to the given binary, while the server grants leases. Then it waits for the given format level.
 func (c *oldCluster) rollTo(binary string, level uint32) {
 	for _, n := range leaderLast(c.Cluster, leaderOf(c.t, c.Cluster)) {
 		n.Replace(binary)
@@ -103,7 +105,8 @@ func (c *oldCluster) rollTo(binary string, level uint32) {
 	awaitLevel(c.t, c.Cluster, level)
 }
 
-// TestReleasedClusterComesOver takes a cluster from before the last release to this version, by both ways of docs/upgrade.md.
+// TestReleasedClusterComesOver upgrades a cluster that is older than the last release to the current version. It tests both ways that docs/upgrade.md
+// describes: without an outage, and with one.
 func TestReleasedClusterComesOver(t *testing.T) {
 	t.Parallel()
 	old, last := formerBinary(t, releaseBefore), formerBinary(t, lastRelease)
@@ -118,7 +121,7 @@ func TestReleasedClusterComesOver(t *testing.T) {
 		}
 		c.rollTo(clitest.Binary(t), fsm.MaxLevel)
 		c.requireLeases()
-		joinEmpty(t, c.Cluster, leaderLast(c.Cluster, leaderOf(t, c.Cluster))[0]) // it must not get the old entries
+		joinEmpty(t, c.Cluster, leaderLast(c.Cluster, leaderOf(t, c.Cluster))[0]) // the empty node must not be sent log entries of the old format
 	})
 	t.Run("with an outage", func(t *testing.T) {
 		t.Parallel()

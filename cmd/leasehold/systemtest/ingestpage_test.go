@@ -117,7 +117,7 @@ func TestRouterFindsPushedExamples(t *testing.T) {
 	run := func(script string) {
 		t.Helper()
 		cmd := exec.CommandContext(clitest.Deadline(t, time.Minute), "sh", "-ec", own.Replace(script))
-		cmd.Dir = t.TempDir() // a recipe writes a file
+		cmd.Dir = t.TempDir() // one of the recipes writes a file into its working directory
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s\n%s", err, script, out)
 		}

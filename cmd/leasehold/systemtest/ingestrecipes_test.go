@@ -16,11 +16,11 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// recipesPage has the commands of the recipes. Its path starts from docs.
+// recipesPage is the page with the commands of the recipes. The path is relative to the folder docs.
 const recipesPage = "../deploy/examples/recipes/README.md"
 
-// windowsLeases is what deploy/examples/recipes/windows.ps1 exports, by Microsoft's documentation of the classes DhcpServerv6Lease and
-// DhcpServerv6Scope. Its lease ends in an hour, the second has ended, and the third is a reservation that nobody uses.
+// windowsLeases is an example of what deploy/examples/recipes/windows.ps1 exports. It follows Microsoft's documentation of the classes
+// DhcpServerv6Lease and DhcpServerv6Scope. The first lease ends in an hour, the second has ended, and the third is a reservation that nobody uses.
 const windowsLeases = `"IPAddress","ClientDuid","Iaid","AddressType","Valid","Preferred","Expires"` + "\r\n" +
 	`"2001:db8:1020::10","00-01-00-01-15-F9-7F-AB-F0-DE-F1-7A-00-5E","234890455","IANA","7200","3600","%d"` + "\r\n" +
 	`"2001:db8:1020::11","00-01-00-01-15-F9-7F-AB-F0-DE-F1-7A-00-5F","234890456","IANA","7200","3600","1327714693"` + "\r\n" +
@@ -44,7 +44,8 @@ const routerOSBindings = `Flags: X - disabled, D - dynamic
      server=local-dhcp life-time=3d status=waiting last-seen=1w
 `
 
-// TestIngestRecipes runs the recipes of deploy/examples/recipes for other servers as they stand there, behind the point where those servers are needed.
+// TestIngestRecipes runs the unchanged recipes of deploy/examples/recipes, which import leases from other DHCP servers. The test does not have those
+// servers, so it gives the recipes samples of the servers' output.
 func TestIngestRecipes(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("python3"); err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 )
 
-// TestMetricsFollowConventions also wants Raft's metrics to count. They come through a registry that depends on the versions of the libraries,
-// so an upgrade can lose all of them in silence.
+// TestMetricsFollowConventions checks the nodes' metrics with promtool. It also checks that Raft's counters are above zero. Raft's metrics come
+// through a registry that depends on the versions of the libraries, so a library upgrade can lose all of them without any error.
 func TestMetricsFollowConventions(t *testing.T) {
 	t.Parallel()
 	_, noPromtool := exec.LookPath("promtool")

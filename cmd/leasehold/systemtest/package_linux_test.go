@@ -16,8 +16,8 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// packaged are machines on which administrators install, upgrade and remove the Debian package of Leasehold: /root/former.deb has the program
-// of the first release, /root/new.deb this one's, and /root/byhand what somebody had who set up that release by hand.
+// packaged is a set of machines on which the test installs, upgrades and removes the Debian package of Leasehold. /root/former.deb has the program of
+// the first release, and /root/new.deb has the current program. /root/byhand has the files of an installation of the first release without a package.
 type packaged struct {
 	t                                     *testing.T
 	fresh, byHand, later, another, router *netlab.Machine
@@ -73,9 +73,9 @@ func (p *packaged) require(m *netlab.Machine, script, pattern string) {
 	}
 }
 
-// TestPackage installs the first release on a bare machine, upgrades it, tries to go back too late, and returns to the new version. Then it removes
-// and purges the package: a changed configuration and the leases stay as long as they should, and nothing is left of an unchanged example. Last,
-// the package replaces the files of a node that was set up by hand, and the node continues.
+// TestPackage installs the first release on a bare machine, and upgrades it. It tries a downgrade when it is too late for one, and returns to the new
+// version. Then it removes and purges the package. A changed configuration and the leases must not be deleted too early, and an unchanged example
+// configuration must leave nothing behind. The test also installs the package over a node that was set up by hand. That node must continue.
 func TestPackage(t *testing.T) {
 	t.Parallel()
 	p := newPackaged(t)

@@ -21,9 +21,9 @@ type upgradedPair struct {
 	came    int
 }
 
-// TestMaintenanceOfAnUpgradedPair upgrades the nodes and the agents of a Kea DHCPv6 pair from the last release.
-// Then each server is down for three lease times. A subscribed relay, which counts lifetimes down, loses no prefix in use at any time,
-// and loses those of clients who leave while a server is down.
+// TestMaintenanceOfAnUpgradedPair upgrades the nodes and the agents of a Kea DHCPv6 pair from the last release. Then each server in turn is down for
+// three lease times. A subscribed relay counts the lifetimes of its prefixes down. The relay must never lose a prefix that is in use. It must drop the
+// prefixes of the clients that leave while a server is down.
 func TestMaintenanceOfAnUpgradedPair(t *testing.T) {
 	slowtest.SkipUnlessLong(t, "it takes three minutes")
 	t.Parallel()

@@ -108,7 +108,8 @@ func TestPrefixGivenTwice(t *testing.T) {
 	f.heal()
 	f.requireLeases()
 	awaitRoute(second)
-	// A known case with three faults: the wipe counts as a release of the first client, so no conflict is listed. Its renewal settles that.
+	// This is a known limit, which needs three faults at once. The cluster takes the wipe for a release by the first client, so it lists no conflict
+	// between the two clients. The first client's next renewal gives the route back to that client.
 	f.await(f.s, "the loss is named", func() (netip.Addr, bool) {
 		out, err := f.relay.TryRun(f.Nodes[0].Binary, "sources", f.clusterFlag())
 		return u.address, err == nil && strings.Contains(out, "no longer lists 1 lease")

@@ -242,10 +242,12 @@ func (j *proofJudge) findWitnessLocked(r *addressRecord, fits func(*claim) bool)
 	return nil
 }
 
-// judgeEnd judges that the cluster no longer has a prefix which it had from a client's transaction at a time. DHCPv6 has no silence, and news
-// may come late. So that is wrong if a server still has the lease, and nothing since that transaction was a true end: a release, another
-// client's lease, or an end of the lease before this server got it. A lease that has run out by that transaction is only a guess, which also
-// gives way to a newer prefix of its client (docs/lease-ends.md).
+// judgeEnd checks whether the cluster was right to drop a prefix. The cluster had the prefix from the client's transaction at the given time. In
+// DHCPv6 a node cannot withhold an answer, and changes may reach the cluster late. So the drop is wrong only if a server still has the lease, and no
+// true end has happened since that transaction. A true end is a release, a lease for another client, or an end of the lease before this server got it.
+//
+// There is one exception. If the lifetime from that transaction has passed, the cluster only guesses that the lease still runs. It may then drop the
+// prefix when the client has got a newer one (docs/lease-ends.md).
 func (j *proofJudge) judgeEnd(what string, address netip.Addr, client uint32, transaction time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

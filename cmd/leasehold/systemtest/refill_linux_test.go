@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/feed/leasetest"
 )
 
-// TestRefill wipes a real Kea, and gives it its leases back by the steps of docs/maintenance.md.
+// TestRefill deletes all leases of a real Kea. Then it restores the leases from the cluster, with the steps of docs/maintenance.md.
 func TestRefill(t *testing.T) {
 	l := newProofLab(t)
 	for _, name := range []string{"kea", "kea6", "postgres", "postgres6"} {
@@ -56,7 +56,7 @@ func refill(l *proofLab, s *proofSite) {
 	v, family := s.servers[0], map[bool]int{false: 4, true: 6}[s.ipv6]
 	file := v.leases
 	if s.database != nil {
-		file += filepath.Base(v.dir) // kea-admin makes a copy of that name in /tmp
+		file += filepath.Base(v.dir) // the name must be unique, because kea-admin copies the file to /tmp under the same name
 	}
 	v.host.Run("sh", "-c", `"$@" >"$0"`, file, v.binary, "export", "--kea-config", filepath.Join(v.dir, "conf"), l.clusterFlag())
 	if d := s.database; d != nil {

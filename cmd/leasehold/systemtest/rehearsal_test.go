@@ -61,7 +61,8 @@ func randomStanza(r *rand.Rand) string {
 	return "{" + stanza + "}"
 }
 
-// TestRehearsalEqualsTheAnswer asks as the relay does, in both families, and counts which of its leases arrive.
+// TestRehearsalEqualsTheAnswer checks the rehearsal, which is a node's prediction of how many leases a relay would get. The test sends the relay's
+// real queries in both families, and counts the leases that are missing in the answers. The rehearsal must give the same counts.
 func TestRehearsalEqualsTheAnswer(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -103,7 +104,7 @@ func TestRehearsalEqualsTheAnswer(t *testing.T) {
 	t.Logf("IPv4 answers, by whether they were whole: %v", outcomes)
 }
 
-// TestRehearsalNeedsNoQuery follows a relay that never asks.
+// TestRehearsalNeedsNoQuery checks that a node predicts which leases a relay would get, even if the relay has never sent a query.
 func TestRehearsalNeedsNoQuery(t *testing.T) {
 	s := newRelayScene(t, 1, "requestors=[]")
 	s.push(0, 10, sceneLease(sceneRelay))

@@ -20,14 +20,16 @@ import (
 
 // randomRelay is a relay of a random network.
 type randomRelay struct {
-	name, id string   // id is empty if it sends none
+	name, id string   // id is empty if the relay sends no relay-id
 	policy   []string // the arguments of `relays add`
 	senders  []string
-	link4    int      // the IPv4 link on which it has an address in the policy; 0 for none
-	carried  []string // the leases in force that show that they have come through it, or else the IPv4 leases of its link
+	link4    int // the IPv4 link on which the policy lists an address of the relay; 0 if there is none
+	// carried has the active leases whose relay data identifies this relay. If none of them is an IPv4 lease, it also has the IPv4 leases of link4
+	// that belong to no other relay.
+	carried []string
 }
 
-// randomNetwork is relays that share links, and the input of `feed push` for their clients.
+// randomNetwork has relays that share links, and the input of `feed push` with the leases of their clients.
 type randomNetwork struct {
 	relays    []*randomRelay
 	six, four strings.Builder
@@ -49,7 +51,7 @@ func newRandomRelay(r *rand.Rand, network, number int) *randomRelay {
 	if r.IntN(2) == 0 {
 		x.id = id
 	}
-	if r.IntN(2) == 0 { // perhaps an id that it does not send
+	if r.IntN(2) == 0 { // the policy may name a relay-id that the relay does not send
 		x.policy = append(x.policy, "--relay-id", id)
 	}
 	return x
@@ -65,9 +67,9 @@ func newRandomNetwork(r *rand.Rand, network int) *randomNetwork {
 		fmt.Fprintf(&n.six, `{"change":"link","link":"l%d-%d","prefixes":["2001:db8:%[1]x:%[2]x::/64"]}`+"\n", network, link)
 		fmt.Fprintf(&n.four, `{"change":"link","link":"l%d-%d","prefixes":["10.%[1]d.%[2]d.0/24"]}`+"\n", network, link)
 	}
-	var unclaimed [links][]string // the IPv4 leases in force without a relay-id of the policy
+	var unclaimed [links][]string // for each link, the active IPv4 leases that have no relay-id known to the policy
 	for host := 1; host <= 60; host++ {
-		// There are fewer clients than leases, so some are behind several relays, or have left one.
+		// There are fewer clients than leases. So some clients have leases behind several relays, or have released the lease behind one relay.
 		x, link, mac := n.relays[r.IntN(len(n.relays))], 1+r.IntN(links-1), fmt.Sprintf("02000000%02x%02x", network, r.IntN(20))
 		id := ""
 		if x.id != "" && r.IntN(5) > 0 {
@@ -84,13 +86,14 @@ func newRandomNetwork(r *rand.Rand, network int) *randomNetwork {
 		fmt.Fprintf(to, `{"address":%q,%s,"valid":7200%s}`+"\n", address, client, relayData)
 		if r.IntN(5) == 0 {
 			fmt.Fprintf(to, `{"change":"end","address":%q,%s,"reason":"released"}`+"\n", address, client)
-		} else if canBeTold := to == &n.six || slices.Contains(x.policy, x.id); canBeTold && relayData != "" { // IPv4 has only the relay-id
+		} else if canBeTold := to == &n.six || slices.Contains(x.policy, x.id); canBeTold && relayData != "" {
+			// In IPv4, only the relay-id shows which relay a lease has come through.
 			x.carried = append(x.carried, address)
 		} else if to == &n.four {
 			unclaimed[link] = append(unclaimed[link], address)
 		}
 	}
-	for _, x := range n.relays { // none of them ever asks
+	for _, x := range n.relays { // these relays never send a query, so only the policy shows their links
 		if !slices.ContainsFunc(x.carried, func(a string) bool { return strings.Contains(a, ".") }) {
 			x.carried = append(x.carried, unclaimed[x.link4]...)
 		}
@@ -98,7 +101,7 @@ func newRandomNetwork(r *rand.Rand, network int) *randomNetwork {
 	return n
 }
 
-// TestARelayHasTheSameLeasesEverywhere compares the count of each relay with all that lists its leases.
+// TestARelayHasTheSameLeasesEverywhere compares the lease count of each relay with every command and web page that lists the relay's leases.
 func TestARelayHasTheSameLeasesEverywhere(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -108,7 +111,8 @@ func TestARelayHasTheSameLeasesEverywhere(t *testing.T) {
 	requireSame := func(name string) (leases []string) {
 		t.Helper()
 		var counted struct{ Leases int }
-		_, relay, _ := clitest.Run(t, "relays", name, "--json", "--cluster", node.GRPC) // its status is that of the rehearsal
+		// The exit status is ignored. It only says whether the relay would get all its leases.
+		_, relay, _ := clitest.Run(t, "relays", name, "--json", "--cluster", node.GRPC)
 		errtest.Must(t, json.NewDecoder(strings.NewReader(relay)).Decode(&counted))
 		lists := map[string][]string{}
 		for _, flag := range []string{"--relay", "--relay-id"} {
@@ -180,7 +184,7 @@ func TestARelayHasTheSameLeasesEverywhere(t *testing.T) {
 				}
 			}
 		}
-		if network <= 4 { // a list has the first 200 customers
+		if network <= 4 { // with more networks, the list could exceed its limit of 200 customers
 			run("query", "link-address", fmt.Sprintf("2001:db8:%x:1::", network), "--server", node.LeasequeryTCP)
 			if len(requireSame("by-link")) == 0 {
 				t.Error("a relay that asks for a link has no leases")

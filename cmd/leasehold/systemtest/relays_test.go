@@ -147,7 +147,7 @@ func (s relayScene) says(want string, args ...string) string {
 	return untilSaid(s.T, s.c, 0, want, args...)
 }
 
-// fails waits until `leasehold relays NAME` prints a text, and says that the relay may not get all of its leases.
+// fails waits until `leasehold relays NAME` prints the wanted text and exits with status 1. That status means that the relay may not get all of its leases.
 func (s relayScene) fails(want, name string) string {
 	s.Helper()
 	return untilSaid(s.T, s.c, 1, want, "relays", name)
@@ -319,7 +319,8 @@ func TestRelaysAreJoinedOverNodesThatRestart(t *testing.T) {
 	s.answered(2, wrong)
 	s.until(true, "warning relay-empty bng-7", "at node3")
 	errtest.Must(t, errors.Join(s.c.Nodes[0].Stop(time.Minute), s.c.Nodes[0].Start(), s.c.Nodes[0].AwaitReady(clitest.Deadline(t, time.Minute))))
-	s.until(true, "warning relay-empty bng-7", "at node3") // node1 would have answered the same
+	// The restart of node1 must not clear the warning, because node1 would have given the same empty answer.
+	s.until(true, "warning relay-empty bng-7", "at node3")
 	s.answered(1, sceneQuery)
 	s.subscribe(sceneQuery, func(*requestor.Event) error { return nil })
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "node3 learns of the answer", func() bool {

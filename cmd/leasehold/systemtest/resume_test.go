@@ -96,7 +96,8 @@ func (r *resumption) requireRestored(t *testing.T, base uint32) {
 	errtest.Must(t, r.c.AwaitReady(clitest.Deadline(t, time.Minute)))
 	onlooker.requireMissed(t)
 	err := requestor.QueryAny(clitest.Deadline(t, time.Minute), []string{first.LeasequeryTCP}, r.config, r.query, func(*requestor.Client) error { return nil })
-	hasEnded := func(h requestor.Holding) bool { // the onlooker may have taken the backup's holder of an address by now
+	// Compare only prefixes, not clients. The onlooker may already have switched an address back to the client that has it in the backup.
+	hasEnded := func(h requestor.Holding) bool {
 		return !slices.ContainsFunc(onlooker.table.Holdings(), func(kept requestor.Holding) bool { return kept.Prefix == h.Prefix })
 	}
 	if !errors.Is(err, requestor.ErrUnwatched) || slices.ContainsFunc(lost.Holdings(), hasEnded) {

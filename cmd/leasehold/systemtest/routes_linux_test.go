@@ -151,7 +151,8 @@ func TestRoutesOfACustomerWhoMovesBetweenTwoQueries(t *testing.T) {
 	}
 }
 
-// TestRoutesWithoutSubscription: changes arrive long before the next round, and the node still sees that the router has all its leases.
+// TestRoutesWithoutSubscription checks a router that does not subscribe. Changes must reach it long before its next full round of queries. Its small
+// queries for changes must not hide from `leasehold relays` that the router has got all its leases.
 func TestRoutesWithoutSubscription(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
@@ -174,7 +175,8 @@ func TestRoutesWithoutSubscription(t *testing.T) {
 	}
 }
 
-// TestRoutesThroughALeasedAddress: a host route blocks neither the prefixes behind that address, nor an operator's route.
+// TestRoutesThroughALeasedAddress checks that a leased address with a host route can be the next hop of other routes. This must work for a prefix that
+// is delegated behind the address, and for a route that an operator adds.
 func TestRoutesThroughALeasedAddress(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()

@@ -66,7 +66,7 @@ type accessNetwork struct {
 	*routesPage
 	server *netlab.Host // pings come from here too
 	homes  []*accessHome
-	rights string // the capabilities of the command
+	rights string // the Linux capabilities of `leasehold routes`
 }
 
 // accessHome is a customer's router.
@@ -116,7 +116,8 @@ func (a *accessNetwork) checkPPPoE(keys, script string) {
 	a.awaitDoctor("^No fault is seen.* 6 routes")
 }
 
-// checkWarning lets a customer dial in again, while the command may not read replies.
+// checkWarning lets a customer dial in again while `leasehold routes` lacks CAP_NET_RAW, and so cannot read DHCP replies. Both the command and
+// `leasehold doctor` must warn.
 func (a *accessNetwork) checkWarning() {
 	h := a.homes[1]
 	a.rights = "+net_admin"
@@ -207,7 +208,8 @@ func (a *accessNetwork) configureRoutes(keys string) {
 	a.run(a.router, fmt.Sprintf("echo 'servers: [%q]\nlog: {level: debug}\n%s' >/etc/leasehold/routes.yaml", a.Nodes[0].Leasequery, keys))
 }
 
-// startUnprivilegedRoutes gives the command a.rights, which at first are those of the shipped unit.
+// startUnprivilegedRoutes starts `leasehold routes` as the user nobody, with the capabilities in a.rights. At first these are the capabilities of the
+// shipped systemd unit.
 func (a *accessNetwork) startUnprivilegedRoutes() {
 	a.services = append(a.services, a.show(a.start(a.router, "exec setpriv --reuid nobody --regid nogroup --clear-groups --no-new-privs --pdeathsig keep "+
 		"--{inh-caps,ambient-caps,bounding-set}=-all,"+a.rights+" /run/leasehold routes --config /etc/leasehold/routes.yaml")))

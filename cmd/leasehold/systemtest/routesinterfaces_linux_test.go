@@ -57,7 +57,7 @@ func (r *routesBench) sessions(n int, ownLinks bool) (longest, used time.Duratio
 	defer r.host.StartCmd(ip).Kill()
 	service := r.host.Start(r.binary, "routes", "--server", "::1", "--set", "interfaces=[ppp*]", "--set", "interface_ids.names=true",
 		"--state-file", filepath.Join(r.dir, "routes.json"), "--json")
-	defer r.host.Run("ip", "link", "delete", "group", "1") // one by one, the kernel needs minutes
+	defer r.host.Run("ip", "link", "delete", "group", "1") // deleting the interfaces one by one would take minutes
 	defer service.Kill()
 
 	server, err := r.host.Dial(r.Context(), net.Dialer{}, "udp", "[::1]:547")
@@ -82,8 +82,8 @@ func (r *routesBench) sessions(n int, ownLinks bool) (longest, used time.Duratio
 			continue
 		}
 		for i, tun := range tuns {
-			if !routed[i] && !exchange(tun, server, i, address(i)) { // and again, as a client does
-				made[i] = time.Now() // the kernel is still busy with earlier sessions
+			if !routed[i] && !exchange(tun, server, i, address(i)) { // repeat the request until there is a route, as a client does
+				made[i] = time.Now() // restart the timing: the session is not up, because the kernel is busy with earlier ones
 			}
 		}
 		for line := range strings.Lines(service.Output()[read:]) {
@@ -101,7 +101,7 @@ func (r *routesBench) sessions(n int, ownLinks bool) (longest, used time.Duratio
 	return longest, processorTime(r.B, service.PID())
 }
 
-// openTun makes a session, whose customer is at the returned file.
+// openTun creates a TUN interface that stands for a customer's session. The test writes the customer's packets to the returned file.
 func (r *routesBench) openTun(name string) (tun *os.File) {
 	errtest.Must(r, r.host.Do(func() error {
 		request, err := unix.NewIfreq(name)
@@ -118,7 +118,7 @@ func (r *routesBench) openTun(name string) (tun *os.File) {
 	return tun
 }
 
-// exchange sends the router the Request of a customer, and the server's reply. It returns false if the session is not up yet.
+// exchange sends a customer's Request to the router, and then the server's reply. It returns false if the session's interface is not up yet.
 func exchange(tun *os.File, server net.Conn, customer int, link string) bool {
 	peer, duid := fmt.Sprintf("fe80::1:%x", customer), lq.Opt(1, []byte{0, 3, 0, 1, 2, 0}, lq.U32(uint32(customer)))
 	request := lq.Cat([]byte{3, 1, 2, 3}, duid)

@@ -150,7 +150,8 @@ func (p *routesPage) startClient(c *netlab.Host) *netlab.Process {
 	return p.show(p.start(c, fmt.Sprintf("exec dhclient -6 -P -d -D LL --no-pid -sf /bin/true -lf /var/lib/dhcp/dhclient6.%s.leases wan", c.Name)))
 }
 
-// comeBackWithAnotherAddress lets a customer forget its lease, and ask anew from another link-local address. Kea keeps the former one.
+// comeBackWithAnotherAddress lets the first customer forget its lease, and ask again from another link-local address. Kea keeps the old link-local
+// address in the lease's relay data.
 func (p *routesPage) comeBackWithAnotherAddress() {
 	c := p.customers[0]
 	p.clients[0].Kill()
@@ -161,7 +162,7 @@ func (p *routesPage) comeBackWithAnotherAddress() {
 	p.awaitPings()
 }
 
-// rebind restarts that customer's client, which then has its lease. Kea stores the relay data of its Rebind.
+// rebind restarts the DHCP client of the first customer. The client still has its lease, so it sends a Rebind. Kea stores the relay data of that Rebind.
 func (p *routesPage) rebind() {
 	p.clients[0].Kill()
 	p.clients[0] = p.startClient(p.customers[0])

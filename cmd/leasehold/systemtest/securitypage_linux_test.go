@@ -75,7 +75,7 @@ func TestSecurityPage(t *testing.T) {
 	p.finish()
 }
 
-// TestSecurityPageFromNothing: an operator makes a new cluster with TLS, by docs/automation.md.
+// TestSecurityPageFromNothing sets up a new cluster with TLS, with the steps of docs/automation.md.
 func TestSecurityPageFromNothing(t *testing.T) {
 	t.Parallel()
 	text := clitest.ReadPages(t, "security.md", "automation.md")

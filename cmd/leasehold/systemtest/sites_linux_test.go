@@ -15,7 +15,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// TestRoundTripTimes measures the tables of Between sites in the benchmark's README. Only the paths between nodes have a delay.
+// TestRoundTripTimes measures the figures for the section "Between sites" in the benchmark's README. Only the network paths between nodes have a delay.
 func TestRoundTripTimes(t *testing.T) {
 	slowtest.SkipUnlessLong(t, "it measures")
 	for _, ms := range []int{10, 50, 100, 200} {

@@ -15,17 +15,20 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// Commits of releases.
+// These are the git commits of earlier releases.
 const (
-	lastRelease   = "137a5bff" // its nodes and agents work beside new nodes while a cluster is upgraded
-	releaseBefore = "d53de8c6" // the newest one whose data must be converted
-	firstRelease  = "6f0941c"  // it has no package
+	lastRelease   = "137a5bff" // nodes and agents of this release work with new nodes during an upgrade
+	releaseBefore = "d53de8c6" // the newest release whose data must be converted
+	firstRelease  = "6f0941c"  // this release has no Debian package
 )
 
-// TestRollingUpgrade replaces the version that all nodes run, one node after the other and the leader last, while requestors ask
-// and feeders feed all the time. The first node goes back once: that must be possible until all have been replaced. A new node leads before
-// the last one is replaced. An agent of the release feeds the old cluster, the mixed one under either leader, and the new one. Then the
-// stanzas of the nodes' files move into the policy, and a node joins with an empty data directory. A conflict of two sources survives all that.
+// TestRollingUpgrade upgrades a cluster from the last release, one node after the other and the leader last. Requestors ask and feeders send leases
+// all the time. The first node is downgraded once, which must be possible until all nodes are upgraded. An upgraded node becomes the leader before the
+// last node is upgraded.
+//
+// An agent of the last release feeds the cluster in each phase: with old nodes, with mixed nodes under an old and a new leader, and with new nodes.
+// Then the stanzas move from the nodes' files into the policy, and a node joins with an empty data directory. A conflict between two sources must
+// still be listed at the end.
 func TestRollingUpgrade(t *testing.T) {
 	former := formerBinary(t, lastRelease)
 	c := startConfigured(t, localcluster.Config{Binary: former, Dir: t.TempDir(), Nodes: 3, Set: []string{"drain={delay: 1s, timeout: 2s}", "bulk.max_connections=100"}})
@@ -46,7 +49,7 @@ func TestRollingUpgrade(t *testing.T) {
 	for _, n := range order {
 		if n == leader {
 			said()
-			pushIPv4(t, c) // under the old leader
+			pushIPv4(t, c) // the leader still runs the old version
 			handLeadershipTo(t, order[0])
 			said()
 			pushIPv4(t, c)
@@ -77,8 +80,8 @@ func joinEmpty(t *testing.T, c *localcluster.Cluster, n *localcluster.Node) {
 	requireRejoins(t, c, n, len(listed(t, without(c.Nodes, n)[0])))
 }
 
-// TestGoingBack has a node go back to the last release with log entries that this version wrote, and then lead. The follower that gets these
-// entries must keep them through restarts with either version.
+// TestGoingBack downgrades a node to the last release, while the node's log has entries that the current version wrote. That node then becomes the
+// leader, and sends these entries to a follower. The follower must keep the entries when it restarts with either version.
 func TestGoingBack(t *testing.T) {
 	t.Parallel()
 	former := formerBinary(t, lastRelease)
@@ -87,7 +90,7 @@ func TestGoingBack(t *testing.T) {
 	back, behind := order[0], order[1]
 	startAs := func(n *localcluster.Node, binary string) {
 		t.Helper()
-		errtest.Must(t, n.Kill()) // so that no snapshot takes the place of the entries
+		errtest.Must(t, n.Kill()) // a clean stop could replace the log entries with a snapshot
 		n.Replace(binary)
 		errtest.Must(t, n.Start())
 		errtest.Must(t, n.AwaitReady(clitest.Deadline(t, time.Minute)))
@@ -129,7 +132,7 @@ func handLeadershipTo(t *testing.T, n *localcluster.Node) {
 	})
 }
 
-// pushIPv4 feeds the end of an IPv4 lease, which changes nothing that the load looks at.
+// pushIPv4 pushes the end of an IPv4 lease. This changes none of the leases that the test's background load checks.
 func pushIPv4(t *testing.T, c *localcluster.Cluster) {
 	t.Helper()
 	pushTo(t, c, "ipv4", `{"change":"end","address":"192.0.2.7","reason":"released"}`)

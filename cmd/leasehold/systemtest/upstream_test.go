@@ -204,7 +204,7 @@ type surveyed struct {
 	told     map[string]string
 }
 
-// surveyBindings is the part of survey that the administration shows.
+// surveyBindings returns the active leases that the node's admin API lists. Unlike survey, it sends no leasequeries.
 func surveyBindings(t *testing.T, n *localcluster.Node) surveyed {
 	t.Helper()
 	out := surveyed{bindings: map[string]*adminv1.Binding{}, newest: map[string]int64{}, told: map[string]string{}}
@@ -228,7 +228,7 @@ func surveyBindings(t *testing.T, n *localcluster.Node) surveyed {
 	return out
 }
 
-// survey returns what a node has, and what it tells relays.
+// survey returns the leases that a node has, and the node's answers to a leasequery for each link.
 func survey(t *testing.T, n *localcluster.Node) surveyed {
 	t.Helper()
 	out := surveyBindings(t, n)
