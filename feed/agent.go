@@ -61,7 +61,7 @@ type Agent struct {
 	clusterTime clusterTime  // as the newest Look has told it
 	timeJump    error        // why the current epoch must prove nothing more: see checkClusterTime
 	leftOut     look.LeftOut // the leases that the cluster has refused
-	loss        loss.Record  // what earlier epochs have not delivered
+	loss        loss.Record  // the changes that the cluster may lack because an earlier epoch ended too soon
 
 	refusalLogLimit *rate.Limiter // limits the log lines about refused changes
 

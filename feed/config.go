@@ -25,7 +25,7 @@ const (
 // ErrConfig is wrapped by every error about an invalid configuration.
 var ErrConfig = errors.New("feed configuration")
 
-// ErrDenied is wrapped when a node does not let the agent's certificate feed the source: see Config.FailIfDenied.
+// ErrDenied means that a node does not allow the agent's certificate to feed the source. Run wraps it if Config.FailIfDenied is set.
 var ErrDenied = errors.New("the certificate may not send these leases")
 
 // Config has the source's name, the cluster's addresses and the limits of an Agent. A zero field takes its value from DefaultConfig.
@@ -37,7 +37,7 @@ type Config struct {
 	Logger      *slog.Logger      // nil: nothing is logged
 	Progress    Progress          // is notified of acknowledged leases; may be nil
 	Metrics     *Metrics          // exports the agent's metrics; may be nil
-	Version     string            // of Leasehold's own agent, for `leasehold sources`; other programs leave it empty
+	Version     string            // the version that `leasehold sources` shows; only Leasehold's own agent sets it
 	Advice      string            // advice for the operator; it is logged while no node accepts the agent's changes
 
 	BatchChanges int // maximum number of changes in a batch, 1 to MaxBatchChanges
@@ -50,7 +50,8 @@ type Config struct {
 	Linger        time.Duration // how long pending changes may still be sent after ctx has ended
 	ReportEvery   time.Duration // interval of the agent's reports to the cluster; at most a second for an IPv4 source
 	GiveUp        time.Duration // Run returns ErrGaveUp when nothing was acknowledged for this time; 0: never
-	FailIfDenied  bool          // Run returns ErrDenied if the certificate may not feed the source; false: the agent waits for another one
+	// FailIfDenied makes Run return ErrDenied if the agent's certificate is not allowed to feed the source. Otherwise the agent waits for a new certificate.
+	FailIfDenied bool
 
 	Epoch func() uint64 // returns the number of a new epoch, never 0; nil: a random number
 

@@ -4,17 +4,17 @@
 //
 //	Source.Run → Sink (encodes, makes batches) → window (batches not acknowledged yet) → session (one stream to one node)
 //
-// In a resync (the code calls it a Statement), a source sends all leases of its server between a begin and an end. The cluster then ends the
-// leases that the resync lacks, but keeps a missing lease if the server may have lost it: see Statement.
+// In a resync (the code calls it a Statement), a source sends all leases of its server between a begin and an end. The cluster then ends the leases
+// that are missing in the resync. But the cluster keeps a missing lease if the server may have lost it: see Statement.
 //
 // These rules always hold:
 //
 //   - Every change that a source sends is either acknowledged by the cluster, or logged and counted as refused. An acknowledged change is on
 //     the disks of a majority of the nodes, and was applied exactly once.
 //   - The buffer for changes has a limited size. When the cluster is slow, the source has to wait.
-//   - A batch is sent when it is full, or when the source calls Flush because it has no more changes at the moment. Only renewals that
-//     nobody waits for are held, for up to a second, and sent together. The order of changes stays. If a lease changes again meanwhile,
-//     its new version may replace the held one.
+//   - A batch is sent when it is full, or when the source calls Flush because it has no more changes at the moment. There is one exception:
+//     renewals that nobody waits for are delayed for up to a second, and sent together. Changes keep their order. If a lease changes again
+//     during the delay, its new version may replace the delayed one.
 //
 // Times are sent as ages, relative to the moment when the batch was created. Each transmission of a batch also carries the age of the batch
 // itself. So a wrong clock on the DHCP server's machine, or a long wait for a new leader, does not change the times of a lease.
@@ -27,7 +27,8 @@
 //
 // A source is either IPv6 or IPv4: its first resync or change sets the family.
 //
-// The cluster answers that an IPv4 address is free, and ends a lease by the clock, only after the agent has looked at its server: see Looker.
+// The cluster answers that an IPv4 address is free only after the agent has checked its server for new leases. The cluster also waits for such a check
+// before it ends an expired lease. The check is called a look: see Looker.
 //
 // Sources can use Persistent, which restarts a source that fails, and Troubles, which collects errors for Condition. The subpackages are
 // sources for particular DHCP servers. Package synthetic generates leases.

@@ -18,10 +18,12 @@ import (
 // for a source that flushes each lease before the client gets it.
 type Looker interface {
 	Source
-	// Look looks at the server, and returns when everything that it has found was passed to the Sink of Run and flushed. DHCPv4 queries wait
-	// for it, so it should take milliseconds. A source that needs long to find all changes returns the time of its last complete look instead,
-	// and may look up the keys of the request. Look runs beside Run. It is not called before the first resync has been acknowledged (but see
-	// Sink.WithoutResync), and two calls never overlap.
+	// Look checks the server for changes. It returns after all changes that it has found were passed to the Sink of Run, and flushed. DHCPv4 queries
+	// wait for Look, so it should take only milliseconds. A source that needs longer to find all changes returns the time of its last complete look
+	// instead. Such a source may also look up just the keys that the request names.
+	//
+	// Look runs concurrently with Run, and two calls never overlap. Look is first called after the first resync has been acknowledged, or after a call
+	// of Sink.WithoutResync.
 	Look(ctx context.Context, request *ingestv1.Look) Proof
 }
 
@@ -42,11 +44,11 @@ type Proof struct {
 	PartnerDown bool
 	// Database identifies, with PARTNER_SHARED, the database that was read; 0: none. A proof counts for another agent only if both have the same.
 	Database uint64
-	// LeftOut has the addresses and prefixes of the server's leases that could not be read, or that it may have renewed without a record.
-	// The zero prefix stands for a lease whose address is unknown.
+	// LeftOut has the addresses and prefixes that the proof does not cover. Their leases could not be read, or the server may have renewed them
+	// without storing the renewal. The zero prefix stands for a lease whose address is unknown.
 	LeftOut []netip.Prefix
-	// Unwritten means that the server runs without writing its lease file, and so loses leases when it stops. The cluster remembers that if the
-	// agent stops first.
+	// Unwritten means that the server runs without writing its lease file, and so will lose leases when it stops. The cluster remembers this state,
+	// because the agent may stop before the server does.
 	Unwritten bool
 }
 

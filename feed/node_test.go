@@ -47,7 +47,7 @@ type node struct {
 	bad     func(c *ingestv1.Change) bool                    // changes that are refused
 	told    bool                                             // whether a refusal says which change
 	ack     func(ctx context.Context, sequence uint64) error // called before an acknowledgement; nil: none
-	reports func(*ingestv1.Report)                           // takes reports; may be nil
+	reports func(*ingestv1.Report)                           // called with each report of the agent; may be nil
 	seen    int
 }
 

@@ -88,7 +88,7 @@ func (s *onceSink) UnhurriedReceipt(ctx context.Context) (<-chan struct{}, error
 	return s.Receipt(ctx)
 }
 
-// SourceFailed is withheld: the source's trouble ends the run.
+// SourceFailed does nothing. A source that runs once does not start again: its Condition.Trouble ends the run.
 func (*onceSink) SourceFailed() {}
 
 // NameServer returns the name that the wrapped source has for its server: see Namer.

@@ -74,7 +74,7 @@ type sink struct {
 	urgent     bool // whether the current batch has more than renewals
 	sent       sentLeases
 
-	loss *loss.Record // what the agent itself has seen, also in earlier epochs
+	loss *loss.Record // the agent's record of undelivered changes; it is shared by all epochs
 
 	resync       Statement // the description of the newest resync
 	oldest       *int64    // time of the server's oldest transaction, from DataSince; nil if unknown

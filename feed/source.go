@@ -39,24 +39,26 @@ type Sink interface {
 	// failure of any minority of the nodes. The channel stays open while the cluster is unreachable. If the agent restarts Run, the channel is
 	// never closed. So the caller must also wait for ctx.Done.
 	Receipt(ctx context.Context) (<-chan struct{}, error)
-	// UnhurriedReceipt is like Receipt, but renewals may still wait. It serves a source that keeps its changes until they are acknowledged, but is
-	// in no hurry. With Receipt, each renewal would be sent alone.
+	// UnhurriedReceipt is like Receipt, but the sink may still delay renewals to send them together. Use it in a source that keeps its changes until
+	// they are acknowledged, but does not need the acknowledgement soon. With Receipt, each renewal would be sent alone.
 	UnhurriedReceipt(ctx context.Context) (<-chan struct{}, error)
-	// HoldsRenewals reports whether the last flush has not been sent yet. Then it is no reason to delay the next.
+	// HoldsRenewals reports whether the sink is still delaying renewals that were flushed. The last flush has then sent nothing, so a source that
+	// limits its rate of flushes need not count that flush.
 	HoldsRenewals() bool
 
-	// DataSince gives the time of the oldest transaction in the server's lease file, those of ended leases included. The time is in seconds
-	// since 1970 on the server's clock, or 0 for an empty file. Call it before the end of a resync. With this time the cluster can detect that
-	// the lease file was lost while no agent was running; clients may still use the lost leases.
+	// DataSince gives the time of the oldest transaction in the server's lease file, including the transactions of ended leases. The time is in
+	// seconds since 1970 on the server's clock, or 0 for an empty file. Call it before the end of a resync. With this time the cluster can detect that
+	// the lease file was lost while no agent was running. Clients may still use the lost leases.
 	DataSince(oldest int64)
-	// ExpiredUntil gives the expiry of a lease that the server has dropped as expired, in seconds since 1970 on the server's clock. If this
-	// time is still to come, that clock has been ahead, perhaps while no agent ran. The next resync then ends no missing lease that runs out
-	// before this time: see Statement.Clock.
+	// ExpiredUntil gives the expiry time of a lease that the server has dropped as expired, in seconds since 1970 on the server's clock. If this time
+	// is in the future, the server's clock was ahead earlier, perhaps while no agent ran. The server may then have dropped leases too early. So the
+	// next resync does not end a missing lease that expires before this time: see Statement.Clock.
 	ExpiredUntil(expiry int64)
-	// ClockSetForward says that the DHCP server's clock was set forward. It is needed only if the server runs on another machine: the sink
-	// watches this machine's clock itself. Resyncs then end no missing lease until all leases from before the change have expired.
+	// ClockSetForward says that the DHCP server's clock was set forward. Call it only if the server runs on another machine, because the sink itself
+	// watches the local clock. After the call, resyncs end no missing lease until all leases from before the clock change have expired.
 	ClockSetForward()
-	// WithoutResync says that the source, a Looker, can list no leases and sends only changes. Look is then called without a resync.
+	// WithoutResync says that the source cannot list all leases, and sends only changes. It is for a source that is a Looker: the agent then calls
+	// Look without waiting for a resync.
 	WithoutResync()
 	// SourceFailed says that the source has failed and will start again. The cluster may lack leases until the end of the next resync.
 	SourceFailed()
@@ -82,10 +84,11 @@ type Condition struct {
 
 	ReadsChanges bool // whether a source that can prove by lists is also set up to read its server's lease file or log
 
-	Service *Service // nil: there is nothing to say
+	Service *Service // the server's problems and other service state; nil if there is nothing to report
 }
 
-// Service says what keeps a running DHCP server from giving leases, and which parts of its configuration are not in use. It must not change once a Condition has it.
+// Service describes the problems that prevent a running DHCP server from giving leases, and the parts of its configuration that are not in use. Do not
+// modify a Service after it was put into a Condition.
 type Service struct {
 	Problems []*ingestv1.Problem // with codes such as ingestv1.ProblemNoSocket, the most serious first
 	Declined []*ingestv1.Declined

@@ -10,18 +10,19 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// subnets remembers the links that a source has sent, so that the leader can compare the servers of a pair. The store cannot do that: an IPv6
-// link belongs to the whole source. The zero value is ready, and safe for concurrent use.
+// subnets remembers the links that a source has sent. The agent reports them, so that the leader can compare the subnets of the two servers of a pair.
+// The cluster's store cannot be used for that comparison, because it keeps an IPv6 link for the whole source, and not for each server. The zero value
+// is ready to use, and is safe for concurrent use.
 type subnets struct {
 	mu        sync.Mutex
 	byLabel   map[string][]string
 	resyncing bool
-	isStale   bool     // whether byLabel may have changed since names was made
-	names     []string // sorted
+	isStale   bool     // whether byLabel may have changed since the field names was computed
+	names     []string // all values of byLabel, sorted
 	changed   time.Time
 }
 
-// note takes a change that is no lease.
+// note records a change that defines or removes a link. It ignores all other changes.
 func (s *subnets) note(c *ingestv1.Change) {
 	l := c.GetDefineLink()
 	if l == nil && c.GetRemoveLink() == "" {
@@ -42,19 +43,19 @@ func (s *subnets) note(c *ingestv1.Change) {
 	}
 	var pools []netip.Prefix
 	for _, text := range l.GetPools() {
-		pools, _ = binding.AppendPool(pools, text) // the cluster refuses a link with a wrong pool
+		pools, _ = binding.AppendPool(pools, text) // the error can be ignored: the cluster refuses a link with an invalid pool
 	}
 	slices.SortFunc(pools, netip.Prefix.Compare)
 	for _, p := range append(binding.FormatPools(pools), l.GetAddressPools()...) {
 		names = append(names, "pool "+p)
 	}
-	for _, id := range l.GetNames() { // Kea refuses a partner's lease if the subnet id differs from its own
+	for _, id := range l.GetNames() { // the ids must match too: Kea refuses a partner's lease with another subnet id
 		names = append(names, "subnet id "+id+" for "+slices.Min(l.GetPrefixes()))
 	}
 	s.byLabel[l.GetLabel()] = names
 }
 
-// beginResync starts anew for a resync that has the links.
+// beginResync forgets all links. Call it at the begin of a resync that sends all links again.
 func (s *subnets) beginResync() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,7 +68,8 @@ func (s *subnets) endResync() {
 	s.resyncing = false
 }
 
-// reportIfNewer returns the subnets if they have changed after a time, and else nil. It also returns when they last changed.
+// reportIfNewer returns the subnets if they have changed after the time in the first parameter. Otherwise it returns nil. It also returns the time of
+// their last change.
 func (s *subnets) reportIfNewer(than, now time.Time) (*ingestv1.Subnets, time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -9,7 +9,8 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// maxHistory is the memory size of the acknowledged batches that a window keeps, in octets. A server loses its newest leases first.
+// maxHistory limits the memory for the acknowledged batches that a window keeps, in octets. Keeping only the newest batches is enough, because a
+// server that loses data loses its newest leases first.
 const maxHistory = 512 << 10
 
 // history has the newest acknowledged batches of a window, in order.
@@ -45,7 +46,7 @@ func (w *window) forgetHistoryBefore(memory uint64) {
 	}
 }
 
-// noteUndelivered tells r of the batches that the cluster may lack. No session may be running.
+// noteUndelivered records in r the changes of all batches that the cluster may lack. Call it only while no session is running.
 func (w *window) noteUndelivered(r *loss.Record) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -65,7 +66,7 @@ func (w *window) noteUndelivered(r *loss.Record) {
 	}
 }
 
-// versionOf returns the times of a lease or its end. The age of c counts from taken.
+// versionOf returns the times of the lease, or of the end of a lease, in the change c. The age in c is relative to the time in the parameter taken.
 func versionOf(c *ingestv1.Change, taken time.Time) loss.Version {
 	six, four := c.GetUpsert(), c.GetUpsert4()
 	age := cmp.Or(six.GetAgeMs(), four.GetAgeMs(), c.GetEnd().GetAgeMs(), c.GetEnd4().GetAgeMs())

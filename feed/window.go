@@ -134,8 +134,8 @@ func (w *window) take() (*batch, uint64) {
 	return b, sequence
 }
 
-// sizeInFlight returns for how many octets b counts against the node's limit. The node does not read a batch beyond that limit, nor the
-// reports behind it.
+// sizeInFlight returns how many octets of the node's limit for unacknowledged data the batch b uses. The agent must stay within that limit. Otherwise
+// the node stops reading the stream, and the agent's reports are blocked too.
 func (w *window) sizeInFlight(b *batch) int {
 	return max(b.wireSize(), w.maxInFlight/ingestv1.MaxBatchesInFlight)
 }

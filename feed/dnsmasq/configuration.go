@@ -66,7 +66,9 @@ func (f *follower) checkConfig() {
 		}
 	}
 	if !next.known {
-		if next.retry = time.Now().Add(configRetry); c.read != nil { // a part that cannot be read does not bring dnsmasq back to the source's file
+		// Keep the earlier settings for the lease file, because they may be in the part that cannot be read. Otherwise dnsmasq would wrongly seem to
+		// write the file that the source follows.
+		if next.retry = time.Now().Add(configRetry); c.read != nil {
 			read.leases, read.readOnly = cmp.Or(read.leases, c.read.leases), read.readOnly || c.read.readOnly
 		}
 	}

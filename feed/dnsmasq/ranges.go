@@ -36,7 +36,7 @@ func ReadConfig(path string) ([]binding.Link, error) {
 	return r.links, nil
 }
 
-// CheckConfig returns what a Source would report about dnsmasq's configuration. The error means that no link can be read.
+// CheckConfig returns the warnings that a Source would report about dnsmasq's configuration. It returns an error if no link can be read.
 func CheckConfig(path string) (warnings []error, err error) {
 	r, err := readConfig(path)
 	if err != nil || r.skippedError() == nil {
@@ -55,11 +55,11 @@ func readConfig(path string) (*configReader, error) {
 	if err := read(path); err != nil {
 		return r, fmt.Errorf("read dnsmasq's configuration: %w", err)
 	}
-	if r.links = r.Links(); len(r.links) == 0 && len(r.unread) > 0 { // the ranges may be there
+	if r.links = r.Links(); len(r.links) == 0 && len(r.unread) > 0 { // the ranges may be in the part that could not be read
 		return r, r.unread[0]
 	}
 	if len(r.unread) > 0 {
-		r.longest = 0 // the unread part may have longer leases
+		r.longest = 0 // 0 means unknown: the unread part may allow longer leases
 	}
 	if len(r.links) == 0 {
 		return r, fmt.Errorf("%s has no dhcp-range of IPv4 (if dnsmasq is started with --conf-dir, name that folder)", path)
@@ -67,7 +67,7 @@ func readConfig(path string) (*configReader, error) {
 	return r, nil
 }
 
-// skippedError names the parts of the configuration that are not in use, and the effect. It returns nil if there are none.
+// skippedError returns an error that names the parts of the configuration that are not in use, and the effect. It returns nil if there are none.
 func (r *configReader) skippedError() error {
 	if len(r.unread) == 0 {
 		return serverconf.Summarize(r.Skipped)

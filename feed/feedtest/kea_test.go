@@ -108,8 +108,9 @@ func (k *Kea) Start() {
 
 // compacting tells from what a Kea wrote before it ended that its lease files are being compacted.
 func compacting(output string) bool {
+	// The PID file cannot be read while kea-lfc is writing it.
 	return strings.Contains(output, "lease file cleanup is in progress") || strings.Contains(output, "cannot lock socket lockfile") ||
-		strings.Contains(output, "HTTP requests: bind: Address already in use") || strings.Contains(output, "Unable to read PID from file") // kea-lfc is writing it
+		strings.Contains(output, "HTTP requests: bind: Address already in use") || strings.Contains(output, "Unable to read PID from file")
 }
 
 // Try sends a command with its arguments, and decodes those of the answer into into, if there are any. A result other than 0

@@ -17,7 +17,8 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// TestTextThatIsNotUnderstoodEndsNoLease: such a file could pass for one without leases. Its reader names the cause, and completes no resync.
+// TestTextThatIsNotUnderstoodEndsNoLease checks lease files whose text the reader cannot understand. Such a file could be mistaken for a file without
+// leases. The reader must name the cause, and must not complete a resync.
 func TestTextThatIsNotUnderstoodEndsNoLease(t *testing.T) {
 	sample := func(name string) string {
 		text, err := os.ReadFile(name)

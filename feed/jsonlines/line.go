@@ -157,7 +157,7 @@ func decode(octets []byte, into any, strict bool) error {
 	if first := bytes.TrimLeft(octets, " \t\r\n"); len(first) == 0 || first[0] != '{' {
 		return newFieldError("", "not a JSON object")
 	}
-	// Scripts differ in the case of names, and a host name may be in any encoding.
+	// Decode leniently: scripts write member names in upper or lower case, and a host name may be in any encoding.
 	d := jsontext.NewDecoder(bytes.NewBuffer(octets), jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
 	if err := json.UnmarshalDecode(d, into, jsonv1.DefaultOptionsV1(), jsonv1.ReportErrorsWithLegacySemantics(false), json.RejectUnknownMembers(strict)); err != nil {
 		return jsonError(octets, err)
@@ -168,7 +168,7 @@ func decode(octets []byte, into any, strict bool) error {
 	return nil
 }
 
-// jsonError converts an error of package json to a *fieldError that names the member.
+// jsonError converts an error of package json to a *fieldError that names the invalid JSON member.
 func jsonError(octets []byte, err error) error {
 	wrong, isSemantic := errors.AsType[*json.SemanticError](err)
 	switch {
@@ -182,7 +182,7 @@ func jsonError(octets []byte, err error) error {
 	return newFieldError(memberAt(wrong.JSONPointer), "a JSON %s, want %s", nameOfKind(wrong.JSONKind), describeType(wrong.GoType))
 }
 
-// memberAt returns the name of a member as messages have it: relays[0].peer.
+// memberAt converts a JSON pointer to the form that error messages use, such as relays[0].peer.
 func memberAt(p jsontext.Pointer) (name string) {
 	for token := range p.Tokens() {
 		if _, err := strconv.Atoi(token); err == nil && name != "" {

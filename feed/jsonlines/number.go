@@ -11,10 +11,10 @@ import (
 // which routers write for an IAID.
 type whole uint32
 
-// errNumber is the error for a value that is no number of the wanted kind. jsonError adds the member and the kind.
+// errNumber is the error for a JSON value that is not a number of the wanted kind. The function jsonError adds the member's name and the wanted kind.
 var errNumber = errors.New("wrong number")
 
-// UnmarshalJSON takes a whole number as scripts write it.
+// UnmarshalJSON accepts a whole number in any of the forms that scripts write, such as 7200, 7200.0, "7200" or "0x1c20".
 func (w *whole) UnmarshalJSON(text []byte) error {
 	if digits, is := strings.CutPrefix(normalize(strings.Trim(string(text), `"`)), "0x"); is {
 		n, err := strconv.ParseUint(digits, 16, 32)
@@ -32,7 +32,7 @@ func (w *whole) UnmarshalJSON(text []byte) error {
 // seconds is a number of seconds, which may be written as text, too.
 type seconds float64
 
-// UnmarshalJSON takes a number of seconds as scripts write it.
+// UnmarshalJSON accepts a number of seconds, written as a JSON number or as a string.
 func (s *seconds) UnmarshalJSON(text []byte) error {
 	n, err := number(text)
 	*s = seconds(n)
