@@ -16,12 +16,15 @@ func serverRuns(program string, ipv4 bool, path string) bool {
 		return dhcpdRuns(ipv4)
 	}
 	users := serverUsers(ipv4)
-	var file unix.Stat_t // a container may hide the process. The file's owner also counts as the server, unless the owner is root
+	// A container may hide the server's process. So the server also counts as running if the owner of the lease file has a socket on the server's
+	// port. This rule does not apply if the owner is root.
+	var file unix.Stat_t
 	return len(users) > 0 && (unix.Stat(path, &file) == nil && file.Uid != 0 && slices.Contains(users, fmt.Sprint(file.Uid)) || runsHere(program))
 }
 
-// dhcpdRuns reports whether an ISC dhcpd of this family runs in this network namespace. It goes by sockets, because a container may hide the
-// process. A node or a relay may have the server's port too, but dhcpd also has a raw socket for ICMP, in both families.
+// dhcpdRuns reports whether an ISC dhcpd of this family runs in this network namespace. It looks at sockets instead of processes, because a container
+// may hide the process. A socket on the server's port is not enough, because a node or a relay may use that port too. So the same user must also have
+// a raw socket for ICMP, which dhcpd opens in both families.
 func dhcpdRuns(ipv4 bool) bool {
 	pingers := findSockets(readSockets("raw"), unix.IPPROTO_ICMP, columnUser)
 	return len(pingers) > 0 && slices.ContainsFunc(serverUsers(ipv4), func(user string) bool { return slices.Contains(pingers, user) })

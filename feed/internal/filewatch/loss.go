@@ -18,7 +18,7 @@ type LossWatch struct {
 	sockets []string  // those of the server in that time
 }
 
-// IsUnwritten reports whether the file has looked unwritten for so long that its server would lose leases if it stopped now.
+// IsUnwritten reports whether the server seems not to have written its lease file for at least lastingFor. The server would then lose leases if it stopped.
 func (w *LossWatch) IsUnwritten() bool { return w.lasts }
 
 // CheckLost takes whether the lease file looks unwritten now. It returns true, once, if the server that has not written it is gone. Call it at

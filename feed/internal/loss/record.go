@@ -1,5 +1,6 @@
-// Package loss decides whether a DHCP server may have lost leases. Sources only observe. A Record turns their observations into the Memory and
-// the Lost of each feed.Statement:
+// Package loss decides whether a DHCP server may have lost leases. Sources only report what they observe. A Record turns these observations into the
+// fields Memory and Lost of each resync (feed.Statement). Memory identifies the server's lease data: a resync with a new Memory does not end the
+// leases that it lacks. Lost tells the cluster that the server may have given leases which were never sent.
 //
 //	Kind          the source has seen                                        the next resync
 //	(none)        the same data goes on                                      keeps the Memory, and so ends the leases that it lacks
@@ -11,16 +12,18 @@
 //	LostIfAlone   the same, but a partner would give them back               the same, without a partner
 //	LostIfPaired  an older lease was stored over a newer one                 the same, with a partner
 //
-// The agent has a Record of its own, for what concerns all sources. A resync says Lost if it has a new Memory, and lacks a lease that an earlier
-// epoch has not brought into the cluster.
+// The agent has a Record of its own, for a rule that applies to all sources. An earlier epoch may have failed to deliver a lease to the cluster. If a
+// resync lacks that lease and has a new Memory, the resync says Lost.
 //
-// A resync that must end nothing, although the data goes on, gets a SpareMemory: after a clock was set, or if it is no complete list.
+// Some resyncs must end no lease, although the server's data is intact. That is so after a clock was set, or if the resync is not a complete list.
+// Such a resync gets a SpareMemory.
 //
-// Kea fetches its partner's leases at each start, so its unwritten file is LostIfAlone. A dhcpd that has a file fetches nothing, so there it is
-// Lost. Without a partner, a lease goes back only if somebody has set the clock or changed the lease.
+// If Kea has not written its lease file, the Kind is LostIfAlone, because Kea fetches its partner's leases at each start. For dhcpd the Kind is Lost,
+// because a dhcpd that has a lease file fetches nothing. LostIfPaired needs a partner: a single server stores an older lease over a newer one only if
+// somebody has set the clock or changed the lease.
 //
-// A server that runs without writing its file has lost nothing yet. Its source proves nothing meanwhile, and filewatch.LossWatch sees it stop. The
-// sink watches the machine's clock itself, because sources of other modules need that too.
+// A server that runs without writing its file has lost nothing yet. During that time its source gives no proofs, and filewatch.LossWatch detects when
+// the server stops. The machine's clock is watched by the sink of package feed, because sources in other modules need that check too.
 package loss
 
 import (
@@ -82,7 +85,7 @@ func (r *Record) Note(kind Kind, cause string) {
 	}
 }
 
-// SpareMemory returns a Memory that no resync has had, never 0. A resync with it ends no missing lease, and leaves every Record as it is.
+// SpareMemory returns a new random value for feed.Statement.Memory, never 0. A resync with this value ends no missing lease. The call changes no Record.
 func SpareMemory() uint64 { return max(rand.Uint64(), 1) }
 
 // DecideMemory returns the Memory of a resync that begins now. derived is a number that the source has worked out from its server, so that it
@@ -99,9 +102,9 @@ func (r *Record) DecideMemory(derived uint64) uint64 {
 	return derived ^ r.drawn
 }
 
-// DecideLost returns the Lost of a resync that begins now, and that EndResync will end. A loss that is noted later belongs to the next resync. An
-// acknowledged loss is not reported again, because that would bring back a doubt that the operator has ended. paired matters only for LostIfAlone
-// and LostIfPaired.
+// DecideLost returns the value of feed.Statement.Lost for a resync that begins now. End that resync with EndResync. A loss that is noted after this
+// call belongs to the next resync. A loss that the cluster has acknowledged is not reported again, because the operator may have ended the doubt since
+// then. The parameter paired says whether the server has a partner. It matters only for LostIfAlone and LostIfPaired.
 func (r *Record) DecideLost(paired bool) bool {
 	r.losses = slices.DeleteFunc(r.losses, func(l report) bool { return (paired && l.kind == LostIfAlone) || l.isAcknowledged() })
 	lost := false

@@ -5,31 +5,32 @@ import (
 	"time"
 )
 
-// When an epoch ends, its unacknowledged batches are dropped, and a recovered cluster may lack acknowledged ones too. The next resync repairs both
-// cases, unless the server has lost those leases meanwhile. Only the agent can notice that. A new Memory alone does not show it, because Kea gets
-// one at each restart or cleanup. So the Record compares the leases.
+// When an epoch ends, the agent drops the unacknowledged batches. A cluster that was recovered may lack acknowledged batches too. The next resync
+// repairs both cases, unless the server has lost those leases meanwhile. Only the agent can notice such a loss. A new Memory alone does not prove a
+// loss, because Kea gets a new Memory at each restart or cleanup. So the Record remembers the undelivered leases, and checks whether the source sends
+// them again.
 
-// ageSlack is by how much the times of one lease may differ, because servers count whole seconds.
+// ageSlack is how much two readings of the same lease's time may differ. They differ because servers store whole seconds.
 const ageSlack = 2 * time.Second
 
 // Version has the times of a lease, or of its end.
 type Version struct {
-	Time  time.Time // of the transaction, or of the end
-	Stamp uint32    // the same by the server's clock; 0: unknown
-	Valid uint32    // in seconds; 0 for an end
+	Time  time.Time // the time of the transaction, or of the end
+	Stamp uint32    // the same moment on the server's clock; 0 if unknown
+	Valid uint32    // the valid lifetime in seconds; 0 for an end
 }
 
 func (v Version) isOlderThan(other Version) bool {
-	if v.Stamp != 0 && other.Stamp != 0 { // unlike an age, it stays the same when a clock is set
+	if v.Stamp != 0 && other.Stamp != 0 { // prefer the stamps: unlike Time, they do not change when a clock is set
 		return int32(v.Stamp-other.Stamp) < 0
 	}
 	return v.Time.Add(ageSlack).Before(other.Time)
 }
 
-// undelivered is what earlier epochs have not brought into the cluster, and the source has not sent again.
+// undelivered has the changes that earlier epochs have failed to deliver to the cluster, and that the source has not sent again.
 type undelivered struct {
 	leases map[netip.Prefix]undeliveredLease
-	lost   bool // a resync that said Lost
+	lost   bool // whether the cluster may lack a resync that reported a loss
 }
 
 type undeliveredLease struct {
@@ -49,20 +50,22 @@ func (r *Record) NoteUndelivered(key netip.Prefix, v Version, memory uint64) {
 	r.undelivered.leases[key] = undeliveredLease{v, memory}
 }
 
-// NoteUndeliveredLoss notes that the cluster may lack a resync that said Lost.
+// NoteUndeliveredLoss records that the cluster may lack a resync that had feed.Statement.Lost set.
 func (r *Record) NoteUndeliveredLoss() { r.undelivered.lost = true }
 
-// HasUndelivered reports whether NoteSent has anything to do.
+// HasUndelivered reports whether any undelivered lease is recorded. If not, the caller can skip NoteSent.
 func (r *Record) HasUndelivered() bool { return len(r.undelivered.leases) > 0 }
 
-// NoteSent drops the undelivered lease that v repeats, replaces or ends. An older version, as from a backup, drops nothing.
+// NoteSent records that the version v of a lease was sent. If an undelivered lease has the same key, it is removed from the record. But the
+// undelivered lease stays if v is older, for example because the server was restored from a backup.
 func (r *Record) NoteSent(key netip.Prefix, v Version) {
 	if !v.isOlderThan(r.undelivered.leases[key].Version) {
 		delete(r.undelivered.leases, key)
 	}
 }
 
-// DecideUndelivered reports whether a resync with this Memory, which ends now, must say Lost. A lease that is missing with the same Memory has
+// DecideUndelivered reports whether a resync that ends now must report a loss. That is so if the resync lacks an undelivered lease that has not
+// expired, or if an earlier report of a loss was not delivered. A missing lease that was sent with the same Memory as this resync is not lost: it has
 // ended.
 func (r *Record) DecideUndelivered(memory uint64, now time.Time) bool {
 	lost := r.undelivered.lost

@@ -23,7 +23,7 @@ const (
 	Recovering
 	// Lagging means that the source may be behind its server, which needs no action by the operator. Its text is not shown.
 	Lagging
-	// Skipped means that a part of the server's configuration is not in use. The leases arrive, so the agent stays ready.
+	// Skipped means that a part of the server's configuration is not in use. The leases still reach the cluster, so the agent stays ready.
 	Skipped
 )
 

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// Few joins the first items with sep, and counts the others. So a text stays short, also for a configuration with thousands of subnets.
+// Few joins the first three items with sep, and adds the number of the remaining items. This keeps a message short, even for a configuration with
+// thousands of subnets.
 func Few[T any](items []T, sep string) string {
 	const most = 3
 	var texts []string

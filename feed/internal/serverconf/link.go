@@ -8,15 +8,15 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// The effects of parts that are skipped.
+// These texts are for warnings. Each describes the effect of skipping one part of a configuration: a subnet, a prefix pool or an address range.
 const (
 	NoLink       = "queries by link-address miss its leases"
 	NoPrefixPool = "its prefixes are not counted, and those without relay data may be on no link"
 	NoRange      = "its addresses do not count as free"
 )
 
-// Fit removes from a link what the cluster would refuse, so that the rest stays in use. Each error names a part, and the effect. If nothing of
-// the link can be stored, ok is false.
+// Fit removes from a link the parts that the cluster would refuse, so that the rest of the link can be stored. Each returned error names a removed
+// part, and the effect. If nothing of the link can be stored, ok is false.
 func Fit(l *binding.Link) (skipped []error, ok bool) {
 	limit := func(has, most int, what, effect string) int {
 		if has > most {
@@ -33,7 +33,7 @@ func Fit(l *binding.Link) (skipped []error, ok bool) {
 	l.Relays = l.Relays[:limit(len(l.Relays), binding.MaxLinkRelays, "relay addresses", "a query by one of the highest addresses may miss leases")]
 	l.Pools = l.Pools[:limit(len(l.Pools), binding.MaxLinkPools, "pools of delegated prefixes", "the others are not counted, and their prefixes without relay data may be on no link")]
 	if n := len(l.AddressPools); limit(n, binding.MaxLinkPools, "pools of addresses", "its free addresses are not counted") < n {
-		l.AddressPools = nil // with only some of its ranges, the link would seem full too early
+		l.AddressPools = nil // drop all ranges: with only some of them, the link would seem full too early
 	}
 	if err := l.Validate(); err != nil {
 		return []error{fmt.Errorf("%.80s is skipped, so %s: %w", l.Label, NoLink, err)}, false
