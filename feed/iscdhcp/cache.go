@@ -14,7 +14,7 @@ var errCached4 = errors.New("a client that moves to another line keeps its old o
 // inside.
 type leaseCache struct {
 	ipv4  bool       // whether the pools of dhcpd -4 are checked, instead of those of dhcpd -6
-	used  bool       // a block with pools has set a threshold above 0
+	used  bool       // whether a block with pools has set a dhcp-cache-threshold above 0
 	block cacheBlock // the block that is being read
 }
 
@@ -45,8 +45,9 @@ func (c *leaseCache) within(read func() error) error {
 	return err
 }
 
-// notice returns errCached or errCached4 if dhcpd's lease cache can leave relay data out of date, and nil otherwise. Call it after the whole configuration
-// was read. option82 is true if dhcpd has leases with option 82, and relays if its configuration records relay data.
+// notice returns errCached or errCached4 if dhcpd's lease cache can leave relay data out of date. Otherwise it returns nil. Call it after the whole
+// configuration was read. The parameter option82 says whether dhcpd has leases with option 82. The parameter relays says whether dhcpd's configuration
+// records relay data.
 func (c *leaseCache) notice(option82, relays bool) error {
 	switch cached := c.used || c.block.pools && !c.block.off; {
 	case cached && c.ipv4 && option82:

@@ -7,18 +7,19 @@ import (
 	"github.com/leasehold/leasehold/feed/internal/serverconf"
 )
 
-// dhcpd runs only one block "on commit" for a lease: the last one of the innermost scope. The block of a client's class or host replaces that
-// of any pool.
+// dhcpd runs only one "on commit" block for a lease: the last block of the innermost scope. A block in the client's class or host replaces the block
+// of any pool. This file finds the statements that never run for that reason, both Leasehold's lines for relay data and the operator's own.
 
-// commitBlock is one block "on commit".
+// commitBlock is one "on commit" block of dhcpd's configuration.
 type commitBlock struct {
 	place       string          // file and line
-	conditional bool            // it is inside "if" or "switch", and so only for some clients
-	ours        bool            // it sets a Variable
-	others      map[string]bool // its other statements
+	conditional bool            // whether the block is inside "if" or "switch", and so applies only to some clients
+	ours        bool            // whether the block has Leasehold's lines, which set a Variable
+	others      map[string]bool // the block's other statements, which are the operator's own
 }
 
-// lacksPartOf reports whether b lacks one of the site's own statements in other. That statement is lost if b runs in place of other.
+// lacksPartOf reports whether the block in the parameter has a statement of the operator that b does not have. That statement does not run if b
+// replaces that block.
 func (b *commitBlock) lacksPartOf(other *commitBlock) bool {
 	for text := range other.others {
 		if !b.others[text] {
@@ -31,13 +32,13 @@ func (b *commitBlock) lacksPartOf(other *commitBlock) bool {
 // configScope is the whole configuration, or a part of it such as a subnet, a pool or a class.
 type configScope struct {
 	outer    *configScope
-	name     string // of the subnet, class or host; inner scopes inherit it
+	name     string // the name of the subnet, class or host; inner scopes inherit it
 	blocks   []*commitBlock
 	hasPools bool
-	isClient bool // a class, or a host whose leases are in the lease file
+	isClient bool // whether the scope is a class, or a host whose leases are in the lease file
 }
 
-// chain returns the blocks that apply in s. Each replaces those before it.
+// chain returns the "on commit" blocks of s and of the scopes around it, the outermost first. Each block replaces the blocks before it.
 func (s *configScope) chain() []*commitBlock {
 	if s == nil {
 		return nil
@@ -45,19 +46,19 @@ func (s *configScope) chain() []*commitBlock {
 	return append(s.outer.chain(), s.blocks...)
 }
 
-// commits collects the blocks "on commit" of a configuration of dhcpd -6.
+// commits collects the "on commit" blocks of a configuration of dhcpd -6.
 type commits struct {
 	variables []Variable
 	scopes    []*configScope // the first is the whole configuration
-	hasOurs   bool           // some statement sets a Variable
-	isLoose   bool           // such a statement is outside all blocks, so no block can replace it
+	hasOurs   bool           // whether any statement sets a Variable
+	isLoose   bool           // whether a Variable is set outside all "on" blocks, where no block can replace the statement
 	at        commitPosition
 }
 
-// commitPosition says where the reader is.
+// commitPosition is the scope and the block that are being read.
 type commitPosition struct {
 	scope       *configScope
-	block       *commitBlock // nil outside of a block "on"
+	block       *commitBlock // nil outside of an "on" block
 	conditional bool
 }
 
@@ -70,9 +71,9 @@ func hasWord(words []token, keywords ...string) bool {
 	return slices.ContainsFunc(words, func(t token) bool { return slices.ContainsFunc(keywords, t.named) })
 }
 
-// begin returns a new block if the words are those of an event, as in "on expiry or commit". Otherwise it returns nil.
+// begin returns a new block if the words begin an event handler, such as "on expiry or commit". Otherwise it returns nil.
 func (c *commits) begin(path string, words []token) *commitBlock {
-	i := slices.IndexFunc(words, func(t token) bool { return t.named("on") }) // a label of a switch may stand before it
+	i := slices.IndexFunc(words, func(t token) bool { return t.named("on") }) // a case label of a switch may come before "on"
 	if i < 0 || !hasWord(words[i:], "commit", "expiry", "release") {
 		return nil
 	}
@@ -102,7 +103,8 @@ func (c *commits) statement(path string, words []token) {
 	}
 }
 
-// within calls read for the braces after these words.
+// within calls the function read, which reads the contents of a pair of braces. The words are those before the opening brace. During the call, c.at is
+// the block, condition or scope that the words begin.
 func (c *commits) within(path string, words []token, read func() error) error {
 	outer := c.at
 	defer func() { c.at = outer }()
@@ -123,11 +125,11 @@ func (c *commits) within(path string, words []token, read func() error) error {
 	return read()
 }
 
-// commitLosses has what dhcpd does not run.
+// commitLosses collects the statements that dhcpd does not run, because an "on commit" block is missing or replaced.
 type commitLosses struct {
-	places   map[string][]string // by cause: the subnets, classes and hosts without relay data
+	places   map[string][]string // for each cause, the subnets, classes and hosts that get no relay data
 	causes   []string            // the keys of places, in the order of the configuration
-	replaced []error             // one for each block that replaces statements of the site's own
+	replaced []error             // one error for each block that replaces statements of the operator
 	seen     map[any]bool
 }
 
@@ -145,8 +147,10 @@ func (l *commitLosses) addNoRelayData(cause, name string) {
 	}
 }
 
-// judge notes which statements are lost in the scope where chain applies. For a class or host, ofPools has the pools' blocks, which chain also
-// replaces. dhcpd may run the last block without a condition, or any block after it.
+// judge records which statements dhcpd does not run in the scope with the given name. The parameter chain has the blocks that apply in that scope. If
+// the scope is a class or a host, ofPools has the blocks of the pools, which chain replaces too.
+//
+// The block that runs is either the last unconditional block of chain, or any conditional block after it.
 func (l *commitLosses) judge(name string, chain, ofPools []*commitBlock) {
 	first := len(chain) - 1
 	for first >= 0 && chain[first].conditional {
@@ -157,7 +161,8 @@ func (l *commitLosses) judge(name string, chain, ofPools []*commitBlock) {
 	}
 	for _, b := range chain[max(first, 0):] {
 		cause := fmt.Sprintf(`"on commit" at %s lacks Leasehold's lines`, b.place)
-		for _, lost := range slices.Concat(ofPools, chain[:first+1]) { // of two blocks with conditions, each may have its own clients
+		// Conditional blocks are not compared with each other, because each of them may apply to different clients.
+		for _, lost := range slices.Concat(ofPools, chain[:first+1]) {
 			if lost.ours {
 				cause = fmt.Sprintf(`"on commit" at %s replaces the one at %s`, b.place, lost.place)
 			}
@@ -172,8 +177,8 @@ func (l *commitLosses) judge(name string, chain, ofPools []*commitBlock) {
 	}
 }
 
-// check returns an error for each block that replaces the site's own statements. A further error names where dhcpd records no relay data. isWhole is
-// false if a part of the configuration could not be read.
+// check returns one error for each block that replaces statements of the operator. The result noRelayData names the places where dhcpd records no
+// relay data. The parameter isWhole is false if a part of the configuration could not be read.
 func (c *commits) check(isWhole bool) (replaced []error, noRelayData error) {
 	l := commitLosses{places: map[string][]string{}, seen: map[any]bool{}}
 	var ofPools []*commitBlock
@@ -189,7 +194,7 @@ func (c *commits) check(isWhole bool) (replaced []error, noRelayData error) {
 			l.judge(s.name, own, ofPools)
 		}
 	}
-	if len(l.causes) == 0 || c.isLoose || !isWhole && !c.hasOurs { // our lines may be in the part that was not read
+	if len(l.causes) == 0 || c.isLoose || !isWhole && !c.hasOurs { // Leasehold's lines may be in the part that was not read
 		return l.replaced, nil
 	}
 	for i, cause := range l.causes {

@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// TestBlocksOnCommit: which block runs is as in dhcpd 4.4. Each | begins a new line.
+// TestBlocksOnCommit checks that the reader knows which "on commit" block dhcpd 4.4 runs. In the test cases, each | stands for a line break.
 func TestBlocksOnCommit(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const ours, own = `set leasehold-relays = v6relay(1, "1");`, `set port = v6relay(1, option dhcp6.interface-id); execute("/bin/log", port);`

@@ -21,7 +21,9 @@ import (
 // The delays until a configuration is read again although it has not changed.
 const (
 	configRetry = 2 * time.Second // after an error in reading it
-	nameRetry   = time.Minute     // if a part could not be read, or it has a host name after fixed-address, whose address may change
+	// nameRetry is the time until the configuration is read again if a part could not be read. It also applies if fixed-address has a host name,
+	// because the address of that name may change.
+	nameRetry = time.Minute
 )
 
 // ErrOrphan is wrapped when dhcpd does not write the lease file that the source follows.
@@ -65,7 +67,8 @@ func orphanError(leases, other string) error {
 // not exist, the source's file must have been written after the source was created.
 func (f *follower) checkOrphan() error {
 	s, c := f.source, &f.config
-	if c.read != nil && (len(c.read.unread) == 0 || c.other == "") { // a part that cannot be read does not bring dhcpd back
+	// If the configuration has named another lease file, keep that result while a part cannot be read. The setting may be in the unread part.
+	if c.read != nil && (len(c.read.unread) == 0 || c.other == "") {
 		c.other = c.read.otherFile(s.config.Leases, cmp.Or(s.familyNow(), c.read.onlyFamily()))
 		c.namedOwn = c.namedOwn || c.other == ""
 	}
@@ -135,7 +138,8 @@ func (f *follower) checkConfig(ctx context.Context) {
 	}
 }
 
-// links returns the source's links, and updates the problems about fixed hosts and skipped parts. known is false if the list may be incomplete.
+// links returns the source's links. It also updates the source's problems about fixed hosts and about skipped parts of the configuration. The result
+// known is false if the list may be incomplete.
 func (f *follower) links() (links []binding.Link, known bool) {
 	s, read := f.source, f.config.read
 	var fixed fixedHosts

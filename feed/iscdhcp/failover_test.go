@@ -73,7 +73,7 @@ func TestDeletionIsNoRelease(t *testing.T) {
 		strings.Repeat(block(whole, "reset"), 2):    "DELETED",
 		strings.Repeat(block(cut, "expired"), 2):    "DELETED",
 		strings.Repeat(block("", "free"), 2):        "DELETED",
-		block(whole+promised, "free"):               "DELETED", // the partner's only block
+		block(whole+promised, "free"):               "DELETED", // the only block that the failover partner writes for a deletion
 	} {
 		f := follow4(t, head+block(whole, "active"), "", at4("12:30:00"))
 		errtest.Must(t, f.write(blocks, os.O_APPEND))

@@ -49,7 +49,7 @@ type grant struct {
 	promised     int64  // the end that the client was given, if dhcpd has lost it: see followedBy
 	client       string // the client key from binding.AppendDUID4; empty for a client without a hardware address
 	own          ownGrant
-	hasExpired   bool // this server has written the state expired for it
+	hasExpired   bool // whether this server has written the state "expired" for the lease
 }
 
 // classify decides whether the next block of dhcpd -4 ends a lease early. If so, l.status becomes the reason, and l.ends becomes the time
@@ -90,8 +90,9 @@ func (g grants) classify(l *lease, first bool, now int64) {
 		before.hasExpired = true
 		g[v.Address] = before
 	}
-	// If an operator releases a lease at one server, the partner writes only this block. The block looks the same if the first server's clock is
-	// ahead. But then the first server reports no end, and the lease stays.
+	// If an operator releases a lease at one server of a pair, the partner writes only one block, with the state "free". The partner writes the same
+	// block if the first server's clock is ahead, and has expired the lease early. That is harmless: the first server then reports no end, so the
+	// cluster keeps the lease.
 	isFreedByPartner := l.status == free && !before.hasExpired && v.starts == before.starts && l.ends == before.ends && now < l.ends && l.ends < v.tsfp
 	isCutByOperator := (l.status == released && l.ends == before.ends) || (l.status == expired && l.ends < before.ends)
 	endedByOperator := l.status == deleted || l.ends == 0 || isCutByOperator || isFreedByPartner

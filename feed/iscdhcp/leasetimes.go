@@ -35,8 +35,8 @@ func (l *leaseTimes) statement(words []token) {
 	}
 }
 
-// longestLease returns the longest finite lease time in seconds, for feed.Statement.LongestLease. It returns 0 if the configuration is not known as a whole. dhcpd -4 grants up to
-// max-lease-time, and dhcpd -6 grants default-lease-time.
+// longestLease returns the longest finite lease time in seconds, for feed.Statement.LongestLease. It returns 0 if the configuration, or a part of it,
+// could not be read. dhcpd -4 grants up to max-lease-time, and dhcpd -6 grants default-lease-time.
 func (c *configReader) longestLease() uint32 {
 	switch {
 	case c == nil || len(c.unread) > 0:

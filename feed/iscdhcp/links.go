@@ -66,14 +66,15 @@ func readConfigOf(path string, family ingestv1.Family, variables []Variable, wat
 		c.skipped = append(replaced, c.skipped...)
 		return c, nil
 	case len(c.v4.Prefixes) > 0 && family != ipv6:
-		if len(c.unread) > 0 { // the unread part may have fixed addresses in any range, and any setting of a pair
+		// Assume the worst about the unread part. It may have fixed addresses in any range, and it may set auto-partner-down.
+		if len(c.unread) > 0 {
 			c.v4.Ranges, c.failover.autoPartnerDown = nil, true
 		}
 		c.v4.unusable = c.v4.Skipped
 		c.family, c.links, c.fixed, c.cache = ipv4, c.v4.Links(), c.v4.fixed, c.v4.cache
 		c.skipped, c.fixed.ipv4 = c.v4.Skipped, true
 		return c, nil
-	case len(c.unread) > 0: // the subnets may be there
+	case len(c.unread) > 0: // the subnets may be in the part that could not be read
 		return nil, c.unread[0]
 	case family == ipv4:
 		lacks = "no subnet: this is not the configuration of ISC's DHCPv4 server (usually dhcpd.conf)"
@@ -84,7 +85,7 @@ func readConfigOf(path string, family ingestv1.Family, variables []Variable, wat
 // configReader parses a configuration and collects its settings.
 type configReader struct {
 	links   []binding.Link
-	skipped []error // one error for each part that was read, and is not in use
+	skipped []error // one error for each part that was read, but cannot be used
 	unread  []error // one error for each part that could not be read
 	subnets int
 	labels  map[string]int // how often each label has occurred
@@ -102,7 +103,7 @@ type configReader struct {
 	subOptions      definitions
 	failover        failoverConfig
 	commits         commits
-	noRelayData     error // see commits.check
+	noRelayData     error // names the places where dhcpd records no relay data; from commits.check
 
 	watched   *filewatch.Files
 	outermost string
@@ -203,7 +204,8 @@ func (c *configReader) statement(words []token, network *binding.Link) error {
 	return c.include(words[1], network)
 }
 
-// include reads the file that t names. If that file cannot be read, as with a key that only root may see, the rest stays in use.
+// include reads the included file that the token t names. If that file cannot be read, include adds the error to c.unread, and the rest of the
+// configuration is still used. An example is a key file that only root may read.
 func (c *configReader) include(t token, network *binding.Link) error {
 	name, err := t.octets()
 	if err != nil {
@@ -280,7 +282,7 @@ func (c *configReader) network(name token, depth int) error {
 	if err := c.block(&l, depth); err != nil {
 		return err
 	}
-	if l.Pools, l.AddressPools = c.pools, c.ranges; len(l.Prefixes) > 0 { // else it is of IPv4
+	if l.Pools, l.AddressPools = c.pools, c.ranges; len(l.Prefixes) > 0 { // a network without IPv6 prefixes belongs to dhcpd -4
 		c.add(l, name)
 	}
 	return nil

@@ -34,8 +34,8 @@ type relationship struct {
 	isHeldBack     bool
 }
 
-// isHeldBack reports whether dhcpd answers nobody because of its partner's last known state. Its own state does not matter then. See
-// dhcp_failover_set_service_state in dhcpd's server/failover.c.
+// isHeldBack reports whether the last known state of the failover partner stops dhcpd from answering any client. In that case dhcpd's own state does
+// not matter. See dhcp_failover_set_service_state in dhcpd's server/failover.c.
 func (s failoverState) isHeldBack() bool {
 	return slices.Contains([]string{"partner-down", "potential-conflict", "conflict-done", "resolution-interrupted"}, s.partner)
 }

@@ -10,12 +10,12 @@ import (
 
 var errLDAP = errors.New("ldap-server: the agent does not read LDAP")
 
-// skip returns the error for a statement that is left out.
+// skip returns the error for a statement of the configuration that is skipped. The error names the statement and the effect.
 func (c *configReader) skip(t token, err error, what, effect string) error {
 	return c.fail(t, err, fmt.Sprintf("%s is skipped, so %s", what, effect))
 }
 
-// unreadError names the parts of the configuration that could not be read, and the effect. It returns nil if there are none.
+// unreadError returns an error that names the parts of the configuration that could not be read, and the effect. It returns nil if there are none.
 func (c *configReader) unreadError() error {
 	if len(c.unread) == 0 {
 		return nil
@@ -27,8 +27,8 @@ func (c *configReader) unreadError() error {
 	return fmt.Errorf("a part of dhcpd's configuration cannot be read, so its subnets and hosts are missing, %s: %w", effect, serverconf.Summarize(c.unread))
 }
 
-// CheckConfig returns what a Source with DefaultVariables would report about a configuration file of dhcpd. The error means that no link can
-// be read.
+// CheckConfig returns the warnings that a Source with DefaultVariables would report about a configuration file of dhcpd. It returns an error if no
+// link can be read.
 func CheckConfig(path string) (warnings []error, err error) {
 	c, err := readConfig(path)
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// TestPartThatCannotBeRead: the other subnets stay links, but without pools, because a host in that part may have any address.
+// TestPartThatCannotBeRead checks a configuration of which one part cannot be read. The subnets of the other parts must still become links. These
+// links must have no pools, because a host in the unread part may have any address as its fixed address.
 func TestPartThatCannotBeRead(t *testing.T) {
 	const subnet = "subnet 192.0.2.0 netmask 255.255.255.0 { range 192.0.2.8 192.0.2.15; }"
 	for text, want := range map[string]struct {
