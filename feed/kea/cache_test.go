@@ -12,7 +12,8 @@ import (
 	"github.com/leasehold/leasehold/feed/leasetest"
 )
 
-// An agent that starts must find in the file what Kea's cache may have renewed, also if Kea has reclaimed it.
+// Kea's lease cache renews a lease without writing to the lease file. An agent that starts must work out from the file which leases may have been
+// renewed in this way, and leave them out of its proof. This includes leases that Kea has reclaimed.
 func TestLooksLeaveOutWhatKeasCacheMayHaveRenewed(t *testing.T) {
 	lines := keatest.LeaseHeader
 	for n, l := range []struct{ left, state int64 }{{-100, 0}, {-100, 2}, {100, 0}, {3000, 0}, {-4000, 2}} {

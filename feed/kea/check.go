@@ -31,7 +31,7 @@ func ReadConfig(path string) ([]binding.Link, []keaconfig.Warning, error) {
 	return keaconfig.ReadConfig(path)
 }
 
-// OnlyLinks is the effect of an error with which ReadConfig returns links.
+// OnlyLinks is a text for the operator. It describes the effect when ReadConfig returns both links and an error, because an included file cannot be read.
 const OnlyLinks = keaconfig.OnlyLinks
 
 // ErrNoUpdates means that the source expects lease updates from Kea's HA hook, but Kea's configuration has "send-lease-updates": false.
@@ -52,8 +52,8 @@ func CheckPush(ctx context.Context, kea *Control, keaConfig string) error {
 	return nil
 }
 
-// FindWarnings returns what a Server would report about Kea's settings, and about the parts of its configuration that are skipped. It returns
-// nothing if Kea's configuration cannot be read. It uses only the fields Leases, KeaConfig, Control and IPv4.
+// FindWarnings returns the warnings that a Server would report about Kea's settings, and about skipped parts of Kea's configuration. It returns
+// nothing if Kea's configuration cannot be read. Of config, it uses only the fields Leases, KeaConfig, Control and IPv4.
 func FindWarnings(ctx context.Context, config ServerConfig) []string {
 	s := newState(config).ReadSetup(ctx)
 	return slices.DeleteFunc([]string{s.Unstored, s.NoRelayData, s.Skipped}, func(text string) bool { return text == "" })

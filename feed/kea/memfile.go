@@ -90,13 +90,13 @@ func (m *Memfile) Condition() (c feed.Condition) {
 // Look proves nothing: a Memfile does not see what Kea writes after the files were read. See feed.Looker.
 func (m *Memfile) Look(context.Context, *ingestv1.Look) feed.Proof { return feed.Proof{} }
 
-// Run sends the links and all valid leases of Kea's files as one resync, and returns. In two cases Run sends single changes instead, so that
-// the cluster removes no missing lease: if a line cannot be used, or if a lease may look expired only because this machine's clock is ahead.
-// Run returns an error for a file that cannot be read at all. The error names the file; a *keaconfig.ConfigError also names the place in Kea's
-// configuration.
+// Run sends the links and all valid leases of Kea's files as one resync, and returns. In two cases Run sends single changes instead, so that the
+// cluster removes no missing lease: if a line cannot be used, or if a lease may look expired only because this machine's clock is ahead. Run returns
+// an error for a file that cannot be read at all. The error names the file; a *keaconfig.ConfigError also names the place in Kea's configuration.
 //
-// An agent may feed the same source at the same time. The resync also removes the leases that this agent sent earlier, if they are not in the
-// resync. So Run waits until the cluster has acknowledged the begin of the resync. If Kea has changed the files by then, Run reads them again.
+// An agent may feed the same source at the same time. The resync removes every lease that it lacks, even a new lease that this agent sent before the
+// resync began. To avoid that, Run waits until the cluster has acknowledged the begin of the resync. If Kea has changed the files by then, Run reads
+// them again.
 func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
 	m.family.Claim(keastate.FamilyOfFile(m.config.Files[0]))
 	var links []binding.Link

@@ -12,26 +12,26 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// The reasons why a lease has no line in a lease file.
+// These errors say why LeaseFile.AppendLine cannot write a lease.
 var (
 	ErrNoSubnet = errors.New("no subnet of the configuration has it")
 	ErrShortID  = errors.New("Kea takes no client with such a short identifier")
 )
 
-// The shortest identifiers that Kea loads, in octets.
+// minDUID and minClientID are the lengths of the shortest identifiers that Kea loads, in octets.
 const minDUID, minClientID = 3, 2
 
-// LeaseFile makes the lines of a lease file for one configuration of Kea.
+// LeaseFile formats leases as the lines of a lease file that Kea can load. It takes the subnet ids from Kea's configuration.
 type LeaseFile struct {
 	IPv4          bool // whether the configuration is that of the DHCPv4 server
-	HasAllSubnets bool // false if Kea has subnets in a database
+	HasAllSubnets bool // false if Kea also has subnets in a database, which LeaseFile does not read
 
 	subnets *keaconfig.SubnetIndex
 	writer  *record.Writer
 	row     record.Row
 }
 
-// NewLeaseFile reads a configuration file of Kea.
+// NewLeaseFile reads Kea's configuration file at the path keaConfig, and returns a LeaseFile for that configuration.
 func NewLeaseFile(keaConfig string) (*LeaseFile, error) {
 	text, err := keaconfig.OpenConfig(keaConfig)
 	if err != nil {
@@ -47,25 +47,25 @@ func NewLeaseFile(keaConfig string) (*LeaseFile, error) {
 // AppendHeader appends the first line of the file.
 func (f *LeaseFile) AppendHeader(dst []byte) []byte { return f.writer.AppendHeader(dst) }
 
-// Lease is a lease in force for a LeaseFile.
+// Lease is an active lease that a LeaseFile can write.
 type Lease struct {
-	Prefix           netip.Prefix // of full length for an address
+	Prefix           netip.Prefix // an address is given as a /32 or /128
 	Kind             binding.Kind
-	Preferred, Valid uint32 // seconds
-	Transaction      int64  // the last one, in seconds since 1970
+	Preferred, Valid uint32 // the lifetimes in seconds
+	Transaction      int64  // the time of the last transaction, in seconds since 1970
 
 	DUID    []byte
 	IAID    uint32
 	Chain   binding.Chain
-	Options []byte     // of the DHCPv6 client
+	Options []byte     // the options of the DHCPv6 client
 	MAC     [6]byte    // zero if it is not known
-	Link    netip.Addr // an address of its link
+	Link    netip.Addr // an address on the client's link
 
-	IPv4 binding.Lease4 // in place of DUID to Link
+	IPv4 binding.Lease4 // for DHCPv4; it is used instead of the fields from DUID to Link
 }
 
-// AppendLine appends the line of a lease. isRenamed is true if its host name had characters that Kea cannot store safely. The error is
-// ErrNoSubnet, ErrShortID, or one that names a subnet without an id.
+// AppendLine appends the line of the lease l to dst. isRenamed is true if the host name was changed, because Kea cannot store it safely. The error is
+// ErrNoSubnet, ErrShortID, or an error that names a subnet without an id.
 func (f *LeaseFile) AppendLine(dst []byte, l *Lease) (_ []byte, isRenamed bool, _ error) {
 	subnet := f.subnets.OfAddress(l.Prefix.Addr())
 	if l.Kind == binding.PD {
@@ -102,5 +102,6 @@ func (f *LeaseFile) Has(p netip.Prefix) bool {
 	return f.subnets.OfAddress(p.Addr()) != nil || f.subnets.OfDelegated(p) != nil
 }
 
-// HasOtherLength reports whether the pool of a delegated prefix has another delegated-len. Kea may then give prefixes that overlap it.
+// HasOtherLength reports whether the delegated prefix p lies in a pool whose delegated-len differs from the length of p. Kea may then delegate
+// prefixes that overlap p.
 func (f *LeaseFile) HasOtherLength(p netip.Prefix) bool { return f.subnets.HasOtherLength(p) }

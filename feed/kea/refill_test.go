@@ -60,7 +60,7 @@ func drawLease(t *rapid.T, ipv4 bool) *Lease {
 	return l
 }
 
-// readAgain returns what the agent makes of a lease file with one line.
+// readAgain parses a lease file with one lease in the way that the agent does, and returns that lease.
 func readAgain(t errtest.TB, file []byte) *Lease {
 	header, line, _ := bytes.Cut(bytes.TrimSuffix(file, []byte("\n")), []byte("\n"))
 	var p record.Parser

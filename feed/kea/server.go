@@ -59,8 +59,9 @@ type ServerConfig struct {
 	// needs Leases or Control.
 	PushEarly bool
 
-	// Resync is the interval between scheduled resyncs. If it is 0, the interval is control.DefaultPoll with Control alone, and DefaultResync with a lease
-	// file or Database. With Control and Push, the interval is between these two values, and is chosen so that Kea spends 1 % of its time on listing leases.
+	// Resync is the interval between scheduled resyncs. If it is 0, the interval depends on the inputs. With a lease file or Database, it is
+	// DefaultResync. With Control alone, it is control.DefaultPoll. With Control and Push, it is between these two values, and is chosen so that Kea
+	// spends 1 % of its time on listing leases.
 	Resync time.Duration
 	Page   int          // leases per page of the command API; 0: 200
 	Logger *slog.Logger // nil: nothing is logged

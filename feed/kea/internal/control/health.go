@@ -52,7 +52,8 @@ func (s timeRange) replaces(before timeRange) bool {
 // Loads returns a number that changes when Kea starts or reloads its configuration; 0 if Kea does not report that.
 func (h *Health) Loads() uint64 { return h.reloads }
 
-// LoadedBy returns the latest time at which Kea may have last read its configuration, and with that its lease file. It needs Process.
+// LoadedBy returns an upper bound for the time at which Kea last read its configuration. Kea reads its lease file at the same moment. The result is
+// valid only if h.Process is true.
 func (h *Health) LoadedBy() time.Time { return h.Reloaded.latest }
 
 // Behind reports whether Kea still waits for the leases that its HA partner gave while Kea was down. Until then it answers no client.

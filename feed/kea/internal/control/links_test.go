@@ -76,7 +76,7 @@ func manySubnets(n int) []any {
 	return subnets
 }
 
-// TestLargeNetworkIsCut: Kea takes networks of any size.
+// TestLargeNetworkIsCut checks that a shared network with too many subnets for the cluster is shortened, with a warning. Kea itself has no such limit.
 func TestLargeNetworkIsCut(t *testing.T) {
 	k := keatest.NewKea(t, map[string]any{
 		"subnet6":         []any{map[string]any{"id": 1, "subnet": "2001:db8:1::/64"}},

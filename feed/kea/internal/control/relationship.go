@@ -21,7 +21,7 @@ type HARelationship struct {
 	unusualSince time.Time // zero while all is normal
 	troubleSince time.Time // the same, but a start of Kea does not reset it
 	aloneSince   time.Time // zero while the partner answers
-	normalSince  time.Time // zero while anything is unusual
+	normalSince  time.Time // since when the relationship has been normal; zero while it is not
 }
 
 // haStatus is one relationship in the answer to status-get.

@@ -8,12 +8,14 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
 
-// Two agents of one database send the same changes, and one agent is slower. When the slower agent sends an end, the other agent may already have
-// sent the next lease of that address. The end must not end that next lease. The cluster applies an end only to the ended transaction and older
-// ones. But Kea's times are whole seconds, so that fails if a lease, its end and the next lease come within moments.
+// Two agents of one database send the same changes, but one agent is slower. When the slower agent sends the end of a lease, the faster agent may
+// already have sent the next lease of that address. The end must not remove that next lease. So the cluster applies an end only to the ended
+// transaction and to older ones. But Kea's times are whole seconds. The cluster's rule therefore fails if a lease, its end and the next lease follow
+// each other very quickly.
 //
-// The end of such a young lease is held. If the next lease comes meanwhile, it takes the place of the end. Otherwise the end is sent after a
-// look, and is dated so early that each lease after that look is newer.
+// For this reason the agent delays the end of a lease that has only just begun. If the next lease comes during the delay, the agent sends that lease
+// instead of the end. Otherwise the agent looks at the database once more, and then sends the end. The end gets a time so early that every lease given
+// after that look is newer.
 const (
 	endMargin = 1500 * time.Millisecond // by how much an end must be older than the next lease: Kea rounds down, and the cluster allows half a second
 	holdFor   = endMargin + 500*time.Millisecond

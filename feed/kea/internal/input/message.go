@@ -67,8 +67,8 @@ type Removed Snapshot
 // End ends a resync: Kea has no other leases.
 type End struct {
 	CompleteUntil time.Time // of a Lister: the list has every lease that Kea gave before this time
-	Oldest        int64     // of a Journal: see feed.Sink.DataSince
-	ExpiredUntil  int64     // of a Journal that sends no reclaimed leases in its resyncs: see feed.Sink.ExpiredUntil
+	Oldest        int64     // set by a Journal: the time of the oldest transaction; see feed.Sink.DataSince
+	ExpiredUntil  int64     // set by a Journal whose resyncs omit reclaimed leases; see feed.Sink.ExpiredUntil
 }
 
 // Gap reports that a Journal may lack changes, for example because of an unreadable line.
@@ -154,10 +154,10 @@ type Setup struct {
 	Pairs    []keaconfig.Pair
 	Database uint64 // see feed.Proof; 0: the leases are in no SQL database
 
-	Unstored     string // see feed.Condition
-	NoRelayData  string // see keaconfig.FindNoRelayData
-	Skipped      string // the parts that the links lack, and the effect
-	LacksSubnets bool   // the links lack the ids of some subnets
+	Unstored     string // a warning that clients may have more than Kea stores; see feed.Condition.Unstored
+	NoRelayData  string // a warning that Kea stores no relay data; from keaconfig.FindNoRelayData
+	Skipped      string // a warning that names the parts of the configuration that the links lack, and the effect
+	LacksSubnets bool   // whether the ids of some subnets are missing in the links
 
 	LongestLease uint32 // see feed.Statement
 }

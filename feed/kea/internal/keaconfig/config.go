@@ -26,17 +26,17 @@ type Warning struct {
 	Loss   Loss
 }
 
-// Loss says what the links lack because of a Warning.
+// Loss says which kind of information is missing in the links, because the part that a Warning names was skipped.
 type Loss uint8
 
 // The kinds of Loss.
 const (
-	NoLoss  Loss = iota // no answer depends on the part
-	Part                // a prefix, a pool or a relay address
-	Subnets             // the ids of subnets, so a lease with an unknown id does not show that its subnet was deleted
+	NoLoss  Loss = iota // no answer depends on the skipped part
+	Part                // a prefix, a pool or a relay address is missing
+	Subnets             // subnet ids are missing, so an unknown id in a lease does not prove that its subnet was deleted
 )
 
-// String returns the reason, after the place if that is in a file.
+// String returns "PLACE: REASON". It returns only the reason if the configuration did not come from a file.
 func (w Warning) String() string {
 	if w.Place.File == Asked {
 		return w.Reason
@@ -44,7 +44,7 @@ func (w Warning) String() string {
 	return fmt.Sprintf("%v: %s", w.Place, w.Reason)
 }
 
-// Asked stands for the file of a configuration that Kea itself has returned. It is the name of that command.
+// Asked is used in place of a file name if the configuration came from Kea's command API. The value is the name of the command.
 const Asked = "config-get"
 
 // ReadConfig reads the links that a Kea configuration file describes. A shared network is one link with the prefixes of all its subnets, labelled
@@ -76,19 +76,21 @@ func OpenConfig(path string) (*FlatConfig, error) {
 	return Flatten(path, source)
 }
 
-// OnlyLinks is the effect of an included file that cannot be read, if there are OtherLinks.
+// OnlyLinks is a text for the operator. It describes the effect when an included file cannot be read, and only the result of OtherLinks is used.
 const OnlyLinks = "a part of Kea's configuration cannot be read, so its links are missing, no link is removed, no IPv4 address is called unassigned, and Kea's settings are not checked"
 
-// OtherLinks returns the links that are known although Flatten could not read an included file. Nothing else in f may be used, because the unread
-// file may name Kea's partner or database. f may be nil.
+// OtherLinks returns the links of the readable parts, after Flatten has failed to read an included file. In all other cases it returns nil. After such
+// a failure nothing else in f may be used, because the unread file may name Kea's partner or database. f may be nil.
 func (f *FlatConfig) OtherLinks() []binding.Link {
 	if f == nil || f.unread == nil {
 		return nil
 	}
-	links, _, _ := ReadLinks(f) // the error of the include is the one to mend
+	links, _, _ := ReadLinks(f) // errors are ignored here: the operator must fix the include first
 	if f.Server() == scan.IPv4 {
 		for i := range links {
-			links[i].Pools = nil // a partner that is not known may have given any address, so none is called unassigned
+			// Without pools, the cluster calls no address unassigned. That is needed because the unread file may name a partner, which may have leased
+			// any address.
+			links[i].Pools = nil
 		}
 	}
 	return links
@@ -117,7 +119,7 @@ func readConfig(text *FlatConfig) (*configReader, error) {
 
 // configReader reads the links of one configuration.
 type configReader struct {
-	delegatedLengths bart.Table[int] // by pool; 0 if it has no delegated-len
+	delegatedLengths bart.Table[int] // the delegated-len of each pool; 0 if the pool has none
 
 	flat     *FlatConfig
 	family   scan.Family
@@ -125,7 +127,7 @@ type configReader struct {
 	links    []binding.Link
 	subnets  []subnet
 	warnings []Warning
-	warned   [Subnets + 1]int // by Loss
+	warned   [Subnets + 1]int // the number of warnings for each kind of Loss
 	ids      map[uint32]int   // maps each subnet id to the offset of its subnet in the text
 	labels   map[string]int   // maps each label to the offset of its link in the text
 }
@@ -145,7 +147,7 @@ func (c *configReader) failAt(offset int, format string, args ...any) error {
 	return &scan.SyntaxError{Offset: offset, Err: fmt.Errorf("%w: "+format, append([]any{ErrMeaning}, args...)...)}
 }
 
-// maxWarnings limits the warnings of each Loss about a configuration with many similar subnets.
+// maxWarnings is the maximum number of warnings for each kind of Loss. A configuration with many similar subnets could cause thousands.
 const maxWarnings = 100
 
 func (c *configReader) warn(offset int, loss Loss, format string, args ...any) {
@@ -239,7 +241,8 @@ func (c *configReader) sharedNetwork() error {
 		c.warn(at, NoLoss, "shared network %q has no subnet", name)
 		return nil
 	}
-	subnets[0].relays = append(subnets[0].relays, relays...) // a lease that only its relay places may be in any subnet of the network
+	// Give the network's relay addresses to its first subnet. If a lease's subnet is found only by its relay, any subnet of the network is right.
+	subnets[0].relays = append(subnets[0].relays, relays...)
 	for i := range subnets {
 		relays = append(relays, subnets[i].relays...)
 		subnets[i].byInterfaceID = subnets[i].byInterfaceID || byInterfaceID
@@ -368,8 +371,8 @@ func (c *configReader) addLink(at int, label, title string, relays []netip.Addr,
 	return nil
 }
 
-// decodeName returns a name as UTF-8. Kea's strings are octets: it reads and writes \u00fc as the octet 0xfc. If the name is not valid UTF-8, each
-// octet becomes the character with the same number.
+// decodeName converts a name from Kea's configuration to UTF-8. Kea's strings are plain octets: Kea reads and writes \u00fc as the octet 0xfc. If the
+// name is not valid UTF-8, each octet becomes the character with the same number.
 func decodeName(name []byte) string {
 	if utf8.Valid(name) {
 		return string(name)

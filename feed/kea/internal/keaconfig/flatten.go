@@ -55,7 +55,7 @@ type FlatConfig struct {
 	path   string // the path of the main configuration file
 
 	includes int
-	unread   error // about the first included file that could not be read
+	unread   error // the error for the first included file that could not be read
 }
 
 // piece is a contiguous part of the text that comes from one file.
@@ -66,8 +66,8 @@ type piece struct {
 	offset int // where the piece begins in source
 }
 
-// Flatten makes one text of Kea's configuration file and those that it includes. Includes with a relative name are looked up
-// as by serverconf.FindInclude. The error is a *ConfigError. After an error, only OtherLinks may be called.
+// Flatten joins Kea's configuration file and the files that it includes into one text. serverconf.FindInclude resolves the relative names of included
+// files. The error is a *ConfigError. After an error, OtherLinks is the only method of the result that may be called.
 func Flatten(path string, source []byte) (*FlatConfig, error) {
 	f := &FlatConfig{path: path}
 	err := f.add(path, source, 0)
@@ -93,7 +93,7 @@ func (f *FlatConfig) add(file string, source []byte, depth int) error {
 		switch c := rest[0]; {
 		case c == '"':
 			n = stringLength(rest)
-		case c == ',' && f.unread != nil: // the element before it may be missing
+		case c == ',' && f.unread != nil: // an unread include may have left no element before this comma; then remove the comma
 			before := bytes.TrimSpace(f.Text)
 			blank = len(before) > 0 && bytes.IndexByte([]byte(",[{"), before[len(before)-1]) >= 0
 		case c == '#', bytes.HasPrefix(rest, []byte("//")):
@@ -178,7 +178,8 @@ func (f *FlatConfig) include(file string, source []byte, at, depth int) (int, er
 	return length, f.add(path, included, depth+1)
 }
 
-// leaveOut notes an included file that cannot be read. If the file is the value of a key, the key is left out too, so that the rest is JSON.
+// leaveOut records that an included file cannot be read. If the include is the value of a JSON key, leaveOut removes the key too, so that the
+// remaining text is valid JSON.
 func (f *FlatConfig) leaveOut(err error) {
 	f.unread = cmp.Or(f.unread, err)
 	if key, is := bytes.CutSuffix(bytes.TrimRight(f.Text, " \t\r\n"), []byte(":")); is {

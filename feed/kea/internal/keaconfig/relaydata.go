@@ -8,7 +8,8 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/scan"
 )
 
-// FindNoRelayData names the subnets and shared networks for which Kea stores no relay data, and the cure; empty: there are none.
+// FindNoRelayData returns a warning that names the subnets and shared networks for which Kea stores no relay data, and says how to fix that. It
+// returns "" if there are none.
 func FindNoRelayData(text *FlatConfig) string {
 	server, what, where := readScopes(text), "relay data", ""
 	if text.Server() == scan.IPv4 {
@@ -24,8 +25,8 @@ func FindNoRelayData(text *FlatConfig) string {
 		`(set "store-extended-info": true in its %q, and remove that key from its subnets and shared networks)`, what, where, text.Server().Spell("Dhcp6"))
 }
 
-// findNoRelayData returns the places in s without relay data, the number of its subnets, and how many of these lack relay data. A shared
-// network stands for its subnets if they all lack it.
+// findNoRelayData returns the names of the places in s for which Kea stores no relay data. It also returns the number of subnets in s, and how many of
+// them lack relay data. If all subnets of a shared network lack relay data, the result names the network instead of its subnets.
 func (s *scope) findNoRelayData(inherited setting) (places []string, subnets, lacking int) {
 	effective := cmp.Or(s.relayData, inherited)
 	switch {

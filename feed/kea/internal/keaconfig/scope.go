@@ -17,17 +17,18 @@ const (
 
 // scope has the settings of the server, of a shared network or of a subnet. An unset setting is inherited from the enclosing scope.
 type scope struct {
-	name              string // of a shared network, or the prefix of a subnet
+	name              string // the name of a shared network, or the prefix of a subnet
 	subnet            bool
-	threshold, maxAge setting // of the lease cache
+	threshold, maxAge setting // cache-threshold and cache-max-age, the settings of the lease cache
 	relayData         setting
 	inner             []scope
 }
 
-// readScopes returns the scope of the server.
+// readScopes returns the server's scope, which contains the scopes of its shared networks and subnets.
 func readScopes(text *FlatConfig) (server scope) {
 	r, family := &scan.Reader{Src: text.Text, Trailing: true, Octets: true}, text.Server()
-	_ = readMembers(r, scan.Members{family.Spell("Dhcp6"): func() error { return server.read(r, family) }}) // Kea does not start with such an error
+	// The error is ignored, because Kea does not start with a configuration that has such an error.
+	_ = readMembers(r, scan.Members{family.Spell("Dhcp6"): func() error { return server.read(r, family) }})
 	return server
 }
 

@@ -9,16 +9,16 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Subnet is a subnet as a lease names it.
+// Subnet is a subnet of Kea's configuration, with the id by which leases refer to it.
 type Subnet struct {
 	Prefix netip.Prefix
-	ID     []byte // as text; empty if the configuration gives none
+	ID     []byte // in decimal digits; empty if the configuration gives no id
 
 	ranges []binding.Range
 	twin   *Subnet // an earlier subnet with the same prefix. For Kea, 192.0.2.0/24 and 192.0.2.1/24 are two subnets
 }
 
-// SubnetIndex finds the subnet in which Kea would have a lease.
+// SubnetIndex finds the subnet of Kea's configuration that an address or a delegated prefix belongs to.
 type SubnetIndex struct {
 	byPrefix, byPool, byRelay bart.Table[*Subnet]
 	delegatedLengths          *bart.Table[int]
@@ -48,7 +48,7 @@ func ReadSubnets(text *FlatConfig) (*SubnetIndex, error) {
 	return x, nil
 }
 
-// OfAddress returns the subnet that has an address, or nil. If subnets overlap, the one with the address in a pool comes first.
+// OfAddress returns the subnet that contains the address a, or nil. If several subnets contain a, it prefers a subnet that has a in a pool.
 func (x *SubnetIndex) OfAddress(a netip.Addr) *Subnet {
 	for _, s := range x.byPrefix.Supernets(netip.PrefixFrom(a, a.BitLen())) {
 		for ; s != nil; s = s.twin {
@@ -67,8 +67,8 @@ func (x *SubnetIndex) HasOtherLength(p netip.Prefix) bool {
 	return length != 0 && length != p.Bits()
 }
 
-// OfDelegated returns the subnet that has a delegated prefix in a pool, or nil. A reserved prefix is in no pool. Then the first address in onLink
-// that belongs to a subnet decides.
+// OfDelegated returns the subnet with a pool that contains the delegated prefix p. A reserved prefix may be in no pool. OfDelegated then tries the
+// addresses in onLink in order, and returns the first subnet that contains one, or has one as a relay address. If that fails too, it returns nil.
 func (x *SubnetIndex) OfDelegated(p netip.Prefix, onLink ...netip.Addr) *Subnet {
 	if s, found := x.byPool.Lookup(p.Addr()); found {
 		return s

@@ -17,7 +17,7 @@ const (
 	notKept   = `Kea forgets all leases at a restart or reload, while clients still use them (remove "persist": false from its "lease-database")`
 )
 
-// IsCache reports whether a result of FindUnstored is about Kea's cache.
+// IsCache reports whether a warning that FindUnstored has returned is about Kea's lease cache.
 func IsCache(unstored string) bool { return unstored == cacheSet || unstored == cacheOf3 }
 
 // FindUnstored names a setting with which a client may hold more than Kea has stored, and how to correct it; empty: there is none. leases is the file

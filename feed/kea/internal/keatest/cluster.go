@@ -37,7 +37,8 @@ func NewClusterSink(now func() time.Time) *ClusterSink {
 // Now implements feed.Sink.
 func (c *ClusterSink) Now() time.Time { return c.Clock() }
 
-// BeginResync begins a resync. The clock of the leasetest.Sink stands still, so the skew makes up for it.
+// BeginResync begins a resync. The clock of c moves, but the clock of the embedded leasetest.Sink stands still. So BeginResync adds the difference to
+// the resync's Skew.
 func (c *ClusterSink) BeginResync(ctx context.Context, st feed.Statement) error {
 	st.Skew += c.Now().Sub(c.Sink.Now())
 	return c.Sink.BeginResync(ctx, st)
@@ -129,7 +130,7 @@ func (c *ClusterSink) Set() map[string]string {
 	return set
 }
 
-// UnhurriedReceipt is Receipt.
+// UnhurriedReceipt does the same as Receipt.
 func (c *ClusterSink) UnhurriedReceipt(ctx context.Context) (<-chan struct{}, error) {
 	return c.Receipt(ctx)
 }

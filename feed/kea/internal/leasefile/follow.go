@@ -72,7 +72,7 @@ type Follower struct {
 	problems  problem.Set
 	looks     look.Requests[bool]
 	following atomic.Bool // true while Read runs and is not in a resync; only then can Read answer a look at once
-	unwritten atomic.Bool // see filewatch.LossWatch.IsUnwritten
+	unwritten atomic.Bool // whether Kea runs without writing its lease file; from filewatch.LossWatch.IsUnwritten
 
 	mu    sync.Mutex
 	count FollowCounts

@@ -31,22 +31,24 @@ type FileIndex struct {
 	Lines      *scan.Lines
 	Parser     record.Parser
 	Files      []*FileCursor
-	Ends       bool // whether last also has lines that say that an address is not leased: true for a Follower
+	Ends       bool // whether the index also keeps a last line that ends a lease; true for a Follower
 	last       lastLines
-	leased     blocks[runningLease] // the newest running lease of each address, by its number in last; nil turns noteOrder off
-	superseded map[[16]byte]bool    // the addresses that have got a later line since the files were read
+	leased     blocks[runningLease] // the newest running lease of each address, indexed like the field last; nil disables noteOrder
+	superseded map[[16]byte]bool    // the addresses for which Kea has appended a line since the files were indexed
 	shared     shared.Leases[struct{}]
-	ranOut     map[[16]byte]int64     // the expiry time of each address whose last line has a lease that expired between since and now
-	released   map[[16]byte]bool      // IPv4 addresses whose last line is a release
-	left       map[[16]byte]departure // the newest end of each address, unless its client has come back; empty without Ends
-	since      int64                  // the start of the period that ranOut covers, in seconds since 1970; if it is 0, ranOut stays empty
-	now        int64
-	Totals     Totals
-	oldest     int64           // the oldest transaction of all lines, in seconds since 1970; 0 if there is none
-	expired    int64           // the latest record.Row.ExpiredAt of all lines
-	First      *scan.LineError // the first line that is left out, also of those that were reported already
-	Unread     record.Unread   // the leases of the lines that are left out, unless a later line has the same address
-	report     func(*scan.LineError)
+	// ranOut has the expiry time of each address whose last line is a lease that expired recently: between the fields since and now.
+	ranOut   map[[16]byte]int64
+	released map[[16]byte]bool // IPv4 addresses whose last line is a release
+	// left has the newest end of a lease at each address, unless the same client has leased the address again. It stays empty if Ends is false.
+	left    map[[16]byte]departure
+	since   int64 // the start of the period that ranOut covers, in seconds since 1970; if it is 0, ranOut stays empty
+	now     int64
+	Totals  Totals
+	oldest  int64           // the oldest transaction of all lines, in seconds since 1970; 0 if there is none
+	expired int64           // the latest record.Row.ExpiredAt of all lines
+	First   *scan.LineError // the first line that was skipped, even if its error was reported earlier
+	Unread  record.Unread   // the leases of the skipped lines, except those whose address has a later line
+	report  func(*scan.LineError)
 }
 
 // NewFileIndex returns an empty index. report is called for each bad line.
@@ -55,7 +57,7 @@ func NewFileIndex(report func(*scan.LineError)) *FileIndex {
 		ranOut: map[[16]byte]int64{}, released: map[[16]byte]bool{}, left: map[[16]byte]departure{}, report: report}
 }
 
-// Len returns how many addresses have a last line. Call it before EachLastLine.
+// Len returns the number of addresses whose last line is in the index. Call it before EachLastLine, which empties the index.
 func (s *FileIndex) Len() (n int) {
 	for number := range s.last.len {
 		if s.last.at(number).place != 0 {
@@ -202,7 +204,8 @@ func (s *FileIndex) noteOrder(number int, r *record.Row) {
 	}
 }
 
-// takeOverwritten returns the running leases that an older lease has replaced in the file, as recorded by noteOrder. It drops that record.
+// takeOverwritten returns the running leases that were replaced by an older lease later in the file. noteOrder has recorded them in s.leased, which
+// takeOverwritten frees.
 func (s *FileIndex) takeOverwritten() (found []input.LeaseID) {
 	for number := range len(s.leased) * blockLen {
 		if l := s.leased.at(number); l.overwritten {
@@ -259,7 +262,7 @@ func (s *FileIndex) noteNetwork(r *record.Row) {
 	}
 }
 
-// Supersede makes EachLastLine leave out the address of a line that was appended after the files were indexed.
+// Supersede makes EachLastLine skip the address of r. Call it for each line that Kea has appended after the files were indexed.
 func (s *FileIndex) Supersede(r *record.Row) {
 	s.superseded[r.Prefix.Addr().As16()] = true
 	s.Unread.Remove(r)
@@ -276,8 +279,8 @@ func (s *FileIndex) noteLeftOut(i int, err error) {
 	}
 }
 
-// takeLines returns the sorted places of the last lines and of the departures. It drops the addresses, because they use most of the memory. The
-// agent needs that memory to send the leases.
+// takeLines returns the sorted file positions of the lines to read again: the last line of each address, and the ends in s.left. It frees the tables
+// of addresses, which use most of the index's memory. The agent needs that memory to send the leases.
 func (s *FileIndex) takeLines() []place {
 	var lines []place
 	for _, end := range s.left {
@@ -289,8 +292,9 @@ func (s *FileIndex) takeLines() []place {
 	return lines
 }
 
-// EachLastLine reads the last line of each address again, in the order of Kea's lease files, and calls f for each. The row is valid until the
-// next call. Before the last line it passes the end of an earlier client, if noteDeparture has kept one. Read must not be called afterwards.
+// EachLastLine reads the last line of each address again, in the order of Kea's lease files, and calls f for each. The row is valid until the next
+// call of f. If noteDeparture has kept the end of an earlier client's lease at an address, f gets that end before the address's last line. Read must
+// not be called after EachLastLine.
 func (s *FileIndex) EachLastLine(beat func() error, f func(r *record.Row, of *FileCursor) error) error {
 	lines := s.takeLines()
 	for i, of := range s.Files {

@@ -51,7 +51,7 @@ func TestLateUpdateOverwritesARunningLease(t *testing.T) {
 
 func TestLenCountsWithoutMemory(t *testing.T) {
 	var s FileIndex
-	for p := range place(100) { // the first address has no last line
+	for p := range place(100) { // the first address gets place 0, which means that it has no last line
 		s.last.at(s.last.numberOf([16]byte{byte(p)})).place = p
 	}
 	var n int

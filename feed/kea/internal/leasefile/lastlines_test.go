@@ -12,7 +12,7 @@ func TestLastLinesAgreeWithAMap(t *testing.T) {
 	var lines lastLines
 	model, random := map[[16]byte]place{}, rand.New(rand.NewPCG(1, 1))
 	for p := range place(10 * blockLen) {
-		var address [16]byte // the address of zeros is among them
+		var address [16]byte // the random addresses include the one with only zeros
 		binary.BigEndian.PutUint16(address[random.IntN(2)*14:], uint16(random.IntN(3*blockLen)))
 		line := lines.at(lines.numberOf(address))
 		if line.address != address || line.place != model[address] {

@@ -152,9 +152,9 @@ func (t *resync) sendLeases() error {
 		return nil
 	}
 	err := t.index.EachLastLine(flush, func(r *record.Row, of *FileCursor) error {
-		declined := r.State == record.StateDeclined && r.Valid > 0                   // each resync counts these
-		reclaimed := r.Expired() && r.Valid > 0 && !r.IPv4()                         // Kea's cache may have renewed these
-		if !r.Leased() && !declined && !reclaimed && (!t.sendsEnds || r.Expired()) { // the cluster ends expired leases by itself
+		declined := r.State == record.StateDeclined && r.Valid > 0                   // needed, because each resync counts the declined addresses
+		reclaimed := r.Expired() && r.Valid > 0 && !r.IPv4()                         // needed, because Kea's lease cache may have renewed the lease
+		if !r.Leased() && !declined && !reclaimed && (!t.sendsEnds || r.Expired()) { // expired leases are not needed: the cluster ends them by itself
 			return nil
 		}
 		if r.RelaysFail != nil && t.index.Lines.Start >= of.known {

@@ -14,7 +14,7 @@ var (
 	recovering = problem.Problem{About: control.AboutAPI, Code: problem.Recovering, MissesLeases: true, Text: "Kea was unreachable"}
 	// The last resync failed although Kea answered.
 	badList = problem.Problem{About: aboutList, Code: problem.Fault, MissesLeases: true}
-	// A repeated resync had to start again, too. Its leases arrive all the same.
+	// A resync had to start again, and this was not its first attempt. The leases that it has read still reach the cluster.
 	restartedList = problem.Problem{About: aboutList, Code: problem.Notice}
 	// Kea's configuration turns off the expected pushes. The leases are read every minute instead.
 	pushesOff = problem.Problem{About: control.AboutPushes, Code: problem.Fault, Text: control.ErrNoUpdates.Error()}

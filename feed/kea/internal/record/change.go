@@ -71,9 +71,9 @@ func (c *Change) address(a [16]byte) []byte {
 	return c.octets[len(c.octets)-16:]
 }
 
-// SetFQDN is the inverse of appendFQDN. It takes the value of OPTION_CLIENT_FQDN.
+// SetFQDN sets the row's host name and DNS flags from the value of OPTION_CLIENT_FQDN. It is the inverse of appendFQDN.
 func (r *Row) SetFQDN(value []byte) {
-	f, _ := dhcpv6.ParseClientFQDN(value) // an empty option has no name
+	f, _ := dhcpv6.ParseClientFQDN(value) // the error can be ignored: an empty option gives an empty name
 	if r.Hostname = f.AppendName(r.Hostname[:0]); len(r.Hostname) > 0 {
 		r.FQDNFwd, r.FQDNRev = f.Flags&dhcpv6.FQDNServerUpdates != 0, f.Flags&dhcpv6.FQDNNoUpdates == 0
 	}

@@ -13,35 +13,36 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// Writer turns leases into the lines of a lease file, in the form of Kea 2.2. Later releases convert that when they read it.
+// Writer turns leases into the lines of a lease file, in the format of Kea 2.2. Later releases of Kea convert that format when they read the file.
 type Writer struct {
 	header  string
 	columns Columns
 	fields  [][]byte
 
-	hardware int // of DHCPv6: the index of the column hwaddr; else 0
+	hardware int // the index of the column hwaddr for DHCPv6; 0 for DHCPv4
 }
 
-// NewWriter returns a Writer for the server of a family.
+// NewWriter returns a Writer for the lease file of Kea's DHCPv4 or DHCPv6 server.
 func NewWriter(family scan.Family) *Writer {
 	w := &Writer{header: strings.TrimSuffix(keaHeader, ",pool_id")}
 	if family == scan.IPv4 {
 		w.header = strings.TrimSuffix(keaHeader4, ",pool_id")
 	}
-	w.columns, _ = ParseHeader([]byte(w.header)) // it is Kea's own
+	w.columns, _ = ParseHeader([]byte(w.header)) // cannot fail, because this is Kea's own header
 	w.fields = make([][]byte, w.columns.Count)
-	if names := strings.Split(w.header, ","); family != scan.IPv4 { // the agent does not read these columns
+	if names := strings.Split(w.header, ","); family != scan.IPv4 { // w.columns lacks the hardware columns, because the agent never reads them
 		w.hardware = slices.Index(names, "hwaddr")
-		w.fields[slices.Index(names, "hwtype")], w.fields[slices.Index(names, "hwaddr_source")] = []byte("1"), []byte("0") // Ethernet, of unknown origin
+		// The hardware type is Ethernet, and the source of the address is unknown.
+		w.fields[slices.Index(names, "hwtype")], w.fields[slices.Index(names, "hwaddr_source")] = []byte("1"), []byte("0")
 	}
 	return w
 }
 
-// AppendHeader appends the first line.
+// AppendHeader appends the first line of the file, which names the columns.
 func (w *Writer) AppendHeader(dst []byte) []byte { return append(append(dst, w.header...), '\n') }
 
-// AppendLine appends a lease in force. Its host name must be from SafeHostname. mac is the MAC address of a DHCPv6 client. It is written even if it
-// is zero, because kea-admin 2.2 cannot upload a lease without a MAC address.
+// AppendLine appends the line of the active lease r. The host name in r must be a result of SafeHostname. mac is the MAC address of a DHCPv6 client.
+// It is written even if it is zero, because kea-admin 2.2 cannot upload a lease without a MAC address.
 func (w *Writer) AppendLine(dst []byte, r *Row, mac [6]byte) []byte {
 	if w.hardware > 0 {
 		w.fields[w.hardware] = appendOctets(w.fields[w.hardware][:0], mac[:])
@@ -103,7 +104,7 @@ func appendOctets(dst, octets []byte) []byte {
 	return dst
 }
 
-// appendContext appends the JSON that UserContext reads.
+// appendContext appends the JSON for the column user_context, which has the relay data. UserContext parses this format.
 func (r *Row) appendContext(dst []byte) []byte {
 	if len(r.AgentInfo) > 0 {
 		return append(hex.AppendEncode(append(dst, `{ "ISC": { "relay-agent-info": "0x`...), r.AgentInfo), `" } }`...)
@@ -123,11 +124,11 @@ func (r *Row) appendContext(dst []byte) []byte {
 	return dst
 }
 
-// maxHostname is the size of the column in Kea's databases.
+// maxHostname is the size of the host name column in Kea's databases.
 const maxHostname = 255
 
-// SafeHostname returns a host name without the characters that no escape protects. Kea writes a line break back into its file as it is, and
-// kea-admin puts the name into SQL between apostrophes.
+// SafeHostname removes from a host name the characters that are unsafe even if they are escaped in the lease file. For example, Kea writes a line
+// break back into its file without an escape, and kea-admin puts the name into SQL between apostrophes. The name is also cut to maxHostname octets.
 func SafeHostname(name []byte) []byte {
 	isUnsafe := func(c rune) bool { return c == utf8.RuneError || !unicode.IsPrint(c) || strings.ContainsRune(`'"\`, c) }
 	if name = name[:min(len(name), maxHostname)]; !bytes.ContainsFunc(name, isUnsafe) {
@@ -136,7 +137,7 @@ func SafeHostname(name []byte) []byte {
 	return bytes.Join(bytes.FieldsFunc(name, isUnsafe), nil)
 }
 
-// SetChain sets the row's relays, which share the chain's octets.
+// SetChain sets r.Relays from the chain. The options of the relays are not copied: they point into the chain's memory.
 func (r *Row) SetChain(chain binding.Chain) {
 	r.Relays = r.Relays[:0]
 	for level := range chain.Levels {
