@@ -9,9 +9,9 @@ import (
 	"github.com/leasehold/leasehold/feed/text"
 )
 
-// SavedAgain yields variants of a lease file's text, as editors and Windows may save it. The input must end with a newline. The variants have a
-// byte-order mark or are UTF-16, end lines with LF or CR LF, have trailing spaces, and end with a newline, without one, or with blank lines.
-// The iterator yields a description of the variant, and the variant's text.
+// SavedAgain yields variants of a lease file's text, as editors and Windows may save it. Each variant comes as a pair: its description and its text. The
+// input must end with a newline. The variants differ in the encoding (UTF-8 with or without a byte-order mark, or UTF-16), in the line ends (LF or CR LF),
+// and in trailing spaces. They end with a newline, without one, or with blank lines.
 func SavedAgain(text string) iter.Seq2[string, string] {
 	encodings := []struct {
 		name   string
@@ -44,11 +44,11 @@ func SavedAgain(text string) iter.Seq2[string, string] {
 // NoLastEnd appears in the description that SavedAgain yields for a variant, if the variant's last line has no newline.
 const NoLastEnd = ", no last line end"
 
-// Refused yields the variants of a text that no reader understands, each after the error that it must give.
+// Refused yields variants of a text that every reader of lease files must refuse. Each variant comes as a pair: the expected error and the text.
 func Refused(plain string) iter.Seq2[error, string] {
 	return func(yield func(error, string) bool) {
 		cr := strings.ReplaceAll(plain, "\n", "\r")
-		little, _ := unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewEncoder().String(plain) // it replaces what is no UTF-8
+		little, _ := unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewEncoder().String(plain) // the encoder cannot fail: it replaces invalid UTF-8
 		big, _ := unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM).NewEncoder().String(plain)
 		_ = yield(text.ErrLineEnds, cr) && yield(text.ErrLineEnds, text.Mark+cr) && yield(text.ErrUnmarked, little) && yield(text.ErrUnmarked, big)
 	}

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// File is an open text file to which another program may append. A file as a DHCP server writes it is read directly. A file with a byte-order
-// mark, or the data of a pipe, goes through ReadAll and is kept in memory. A File is not safe for concurrent use.
+// File is an open text file to which another program may append. A plain file, as a DHCP server writes it, is read directly. A file with a byte-order mark,
+// or the data of a pipe, is converted by ReadAll and kept in memory. A File is not safe for concurrent use.
 type File struct {
 	*os.File
 	decoded  *bytes.Reader // the converted text; nil if the file is read directly
@@ -70,7 +70,7 @@ func (f *File) decode() error {
 	var in io.Reader = f.File
 	if !pipe {
 		var beginning [4096]byte
-		n, _ := f.File.ReadAt(beginning[:], 0) // the caller reads the file next, and gets the error if there is one
+		n, _ := f.File.ReadAt(beginning[:], 0) // an error can be ignored here, because the caller's next read of the file will get it again
 		if !hasMark(beginning[:n]) {
 			return CheckBeginning(beginning[:n])
 		}

@@ -19,7 +19,7 @@ func AppendUnescaped(dst, text []byte) []byte {
 	}
 }
 
-// AppendEscaped is the inverse of AppendUnescaped. It escapes the separator of columns, and what begins an escape.
+// AppendEscaped is the inverse of AppendUnescaped. It escapes the comma, which separates columns, and the ampersand, which begins an escape sequence.
 func AppendEscaped(dst, text []byte) []byte {
 	for _, c := range text {
 		switch c {

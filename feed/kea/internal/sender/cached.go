@@ -8,16 +8,17 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// When Kea loads its DHCPv6 lease file, it treats each lease as just renewed. With its cache on, Kea may then grant a lifetime that counts from the
-// load, and store nothing. Looks leave such leases out, so the cluster keeps them as overdue.
+// This file handles renewals that Kea does not store. When Kea loads its DHCPv6 lease file, it treats each lease as just renewed. If Kea's lease cache is
+// on, Kea may then give a client a lifetime that starts at the time of the load, without writing the lease. So the client may use the lease after the
+// stored expiry. The agent lists such leases in Proof.LeftOut, and the cluster then keeps them as overdue instead of ending them.
 
-// cachedLease is the stored version of a lease that Kea's cache may renew. Its times are in seconds, by Kea's clock.
+// cachedLease holds the stored times of a lease that Kea's cache may renew without writing it. The times are in seconds, by Kea's clock.
 type cachedLease struct{ transaction, valid uint32 }
 
 func (l cachedLease) expiry() int64 { return int64(l.transaction) + int64(l.valid) }
 
-// noteCached records the newest row of an address. It reports whether the row only removes a lease that has run out in Kea. The client may still use
-// such a lease.
+// noteCached updates s.cached from r, the newest row of an address. It returns true if r only deletes an expired lease that Kea's cache may have renewed.
+// The client may still be using such a lease.
 func (s *Sender) noteCached(r *record.Row, now int64) (mayBeInUse bool) {
 	l, isKnown := s.cached[r.Prefix]
 	isSame := isKnown && int64(l.transaction) == r.Transaction()
@@ -25,8 +26,10 @@ func (s *Sender) noteCached(r *record.Row, now int64) (mayBeInUse bool) {
 	switch setup := s.Kea.Setup(); {
 	case isGrant && r.Valid > 0 && r.Valid != binding.Infinity && setup != nil && keaconfig.IsCache(setup.Unstored):
 		s.cached[r.Prefix] = cachedLease{uint32(r.Transaction()), r.Valid}
-	case isSame && isGrant: // what the cache has granted outlasts the setting
-	case isSame && r.State == record.StateDefault && l.expiry() <= now: // a Kea that holds no reclaimed leases deletes them
+	case isSame && isGrant:
+		// The cache is off, but it may have renewed this lease while it was on. So keep the entry.
+	case isSame && r.State == record.StateDefault && l.expiry() <= now:
+		// Kea has deleted the expired lease. Kea does that if it is configured not to keep reclaimed leases.
 		return true
 	default:
 		delete(s.cached, r.Prefix)
@@ -34,13 +37,15 @@ func (s *Sender) noteCached(r *record.Row, now int64) (mayBeInUse bool) {
 	return false
 }
 
-// listCached returns the leases that have run out, or soon will, although their clients may have more time.
+// listCached returns the leases that Kea's cache may have renewed without writing them, and whose stored lifetime has ended or will end soon.
 func (s *Sender) listCached() (prefixes []netip.Prefix) {
-	const ahead = 300 // how early the cluster gives subscribers a new lifetime; at most a third of the old lifetime
-	const slack = 2   // Kea rounds its times, and the cluster's clock is another
+	// The cluster gives subscribers a new lifetime this many seconds before a lease expires, but at most a third of the lease's lifetime before.
+	const ahead = 300
+	// This many seconds of tolerance are needed because Kea rounds its times, and because the cluster's clock differs from Kea's.
+	const slack = 2
 	correction := s.Kea.Clock.Correction()
 	now := s.Kea.Now().Add(correction).Unix()
-	loaded, asked := now, now // only Kea's status tells that it has not just loaded its leases
+	loaded, asked := now, now // without a status from Kea, assume that Kea has just loaded its leases
 	if h := s.Kea.LastStatus(); h != nil && h.Process {
 		loaded, asked = h.LoadedBy().Add(correction).Unix(), h.Asked.Add(correction).Unix()
 	}
@@ -49,7 +54,8 @@ func (s *Sender) listCached() (prefixes []netip.Prefix) {
 		wasLoaded := int64(l.transaction) <= loaded && now <= min(loaded, expiry)+valid+slack
 		mayBeLoadedSince := asked <= expiry && now >= expiry-slack
 		switch {
-		case now > expiry+valid+slack: // Kea's cache renews no lease that has run out
+		case now > expiry+valid+slack:
+			// Even a renewal from the cache has expired by this time, because the cache renews a lease only before the stored expiry.
 			delete(s.cached, p)
 		case wasLoaded && now >= expiry-max(min(ahead, valid/3), slack), mayBeLoadedSince:
 			prefixes = append(prefixes, p)

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/feed/kea/internal/record"
 )
 
-// TestHowLongACachedLeaseIsLeftOut has a lease of 600 s from second 0.
+// TestHowLongACachedLeaseIsLeftOut checks from which second until which second listCached returns a lease. The lease is granted in second 0, for 600 s.
 func TestHowLongACachedLeaseIsLeftOut(t *testing.T) {
 	const zero, never = 1_800_000_000, -1000
 	text := keaconfig.Plain("test", []byte(`{"Dhcp6": {"cache-threshold": 0.25, "subnet6": [{}]}}`))
@@ -21,9 +21,11 @@ func TestHowLongACachedLeaseIsLeftOut(t *testing.T) {
 		return &record.Row{Prefix: netip.MustParsePrefix("2001:db8::/56"), State: state, Valid: valid, Preferred: valid, Expire: zero + transaction + int64(valid)}
 	}
 	for name, tc := range map[string]struct {
-		loaded, lastAsked int64       // Kea's status; 0: there is none, or it is always new
-		then              *record.Row // comes in second 610
-		turnedOff         bool        // before that row
+		// loaded is the second in which Kea loads its leases; 0 means that Kea gives no status. lastAsked is the second of Kea's last status; 0 means that
+		// a new status arrives every second.
+		loaded, lastAsked int64
+		then              *record.Row // a row that arrives in second 610
+		turnedOff         bool        // whether the cache is turned off just before that row arrives
 		from, until       int64
 	}{
 		"no status":            {from: 400, until: 1202},

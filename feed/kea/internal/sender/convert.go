@@ -111,12 +111,12 @@ func (c *converter) sendLease(ctx context.Context, r *record.Row, now time.Time)
 	return c.sink.Change(ctx, &c.change.Message)
 }
 
-// sendEnd sends that an address is no longer leased. Kea does not always record when the lease ended. It does not write the time of a release, and may
-// list a declined lease for a day. With flush-reclaimed-timer-wait-time 0, it deletes an expired lease like a released one.
+// sendEnd reports to the cluster that the lease of an address has ended. Kea does not always record when the lease ended. It does not write the time of a
+// release, and may list a declined lease for a day. With flush-reclaimed-timer-wait-time 0, it deletes an expired lease in the same way as a released one.
 //
-// So sendEnd names the last transaction that this Kea knows, and dates the end only a little after it. The cluster then ends the lease of that
-// transaction, whichever agent has reported it, but keeps a lease that another server has given later. If the row has no transaction, the address
-// counts as free since the time noticed.
+// Therefore sendEnd sends the stamp of the last transaction that this Kea knows, and an end time shortly after that transaction. The cluster then ends the
+// lease of that transaction, whichever agent has reported it. A lease that another server has granted later stays. If the row has no transaction, the
+// parameter noticed is used as the end time.
 func (c *converter) sendEnd(ctx context.Context, r *record.Row, now, noticed time.Time) error {
 	age, stamp := c.sink.Now().Sub(noticed).Milliseconds(), uint32(0)
 	if r.Transaction() > 0 {

@@ -36,7 +36,9 @@ func (s *Sender) Look(ctx context.Context, request *ingestv1.Look) feed.Proof {
 	l.status, l.fresh = s.Kea.StatusForLook(ctx, l.queried)
 	proof := l.prove(ctx)
 	l.describePartner(&proof)
-	hasNoPartner := proof.Partner == ingestv1.Partner_PARTNER_NONE // Kea fetches its partner's leases at each start
+	// An unwritten lease file is reported only for a Kea without a partner. A Kea with a partner loses no leases in a restart, because it fetches the
+	// partner's leases at each start.
+	hasNoPartner := proof.Partner == ingestv1.Partner_PARTNER_NONE
 	proof.Unwritten = hasNoPartner && r.Roles.Journal && r.journal.IsUnwritten()
 	proof.LeftOut, _ = s.Kea.Unread.List(s.Kea.Now())
 	proof.LeftOut = append(l.progress.cached, proof.LeftOut...)
@@ -198,12 +200,12 @@ func (r *Run) flushForLook(ctx context.Context, q flushRequest) error {
 type progress struct {
 	setup        input.Setup
 	journalBegan time.Time      // when the newest resync of the Journal began
-	listBegan    time.Time      // when the newest list began, which may not have ended
+	listBegan    time.Time      // when the newest list of Kea's leases began; that list may still be in progress
 	listBegin    *input.Begin   // the Begin message of the newest list
 	list         completeList   // the newest list of which all pages were sent
-	listEnded    chan struct{}  // closed when another list has ended
-	pushedUntil  time.Time      // the time up to which every lease that Kea has given was pushed (input.Pusher.CompleteUntil)
-	cached       []netip.Prefix // see listCached
+	listEnded    chan struct{}  // is closed, and replaced by a new channel, each time a list ends
+	pushedUntil  time.Time      // Kea has pushed every lease that it granted up to this time (input.Pusher.CompleteUntil)
+	cached       []netip.Prefix // the result of listCached: the leases that Kea's cache may have renewed without writing them
 }
 
 type completeList struct {

@@ -71,7 +71,8 @@ func (r *Run) beginResync(ctx context.Context, from merge.Role, b *input.Begin, 
 	if r.Merge.BeginResync(plan) {
 		r.lostAtBegin = r.Report.LostPushes.Load()
 		all := b.AllLinks && !b.Setup.LacksSubnets
-		r.strays.Begin(b.Links, all && b.Database == 0, b.Reserved) // another Kea of a database may have further subnets
+		// If Kea uses a database, its links are not treated as the full list: another Kea that shares the database may have further subnets.
+		r.strays.Begin(b.Links, all && b.Database == 0, b.Reserved)
 		r.Service.Leases.Begin(b.Links, all, b.Database != 0 || b.Setup.Database != 0, now.Add(r.Kea.Clock.Correction()))
 	}
 	var err error
@@ -301,8 +302,8 @@ func (r *Run) noteSent(row *record.Row) {
 	}
 }
 
-// dataAge remembers the time of the Journal's oldest transaction, for feed.Sink.DataSince. It is kept between resyncs, because with a Lister most resyncs do
-// not read the Journal again.
+// dataAge remembers the time of the oldest transaction in the Journal, which is passed to feed.Sink.DataSince. The time is kept from one resync to the
+// next, because most resyncs do not read the Journal again if the agent also has a Lister.
 type dataAge struct {
 	reading bool // true between a Begin and its End. If Kea does not write the file, the Journal sends an End without a Begin
 	known   bool

@@ -95,7 +95,7 @@ func (r *Run) resendPushes(ctx context.Context) error {
 // requestReceipt gets a receipt for everything sent so far. Each of the first n pending pushes gets this receipt, unless it already has one.
 func (r *Run) requestReceipt(ctx context.Context, n int) error {
 	request := r.sink.Receipt
-	if r.EarlyAnswers { // nobody waits
+	if r.EarlyAnswers { // Kea does not wait for the cluster's acknowledgement, so the receipt is not urgent
 		request = r.sink.UnhurriedReceipt
 	}
 	receipt, err := request(ctx)

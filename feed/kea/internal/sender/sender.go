@@ -56,12 +56,12 @@ type Sender struct {
 	cached      map[netip.Prefix]cachedLease
 
 	strays     strays.Counter
-	repaired   atomic.Uint64 // the number of lost pushes when the last complete resync began
-	pushesOff  atomic.Bool   // Kea's configuration file turns off the pushes, which are the only input
-	configured problem.Set   // of Kea's configuration, if no input reads it
+	repaired   atomic.Uint64 // how many pushes had been lost when the last complete resync began; that resync has repaired them
+	pushesOff  atomic.Bool   // true if pushes are the only input, and Kea's configuration file turns them off
+	configured problem.Set   // the problems in Kea's configuration; used only if no input reads that configuration
 	current    atomic.Pointer[Run]
-	lastLate   atomic.Pointer[time.Time] // when a query last waited for a list in vain
-	hurried    time.Time                 // when a look last brought a list forward; only Look uses it
+	lastLate   atomic.Pointer[time.Time] // when the last look began that needed a new list of Kea's leases and did not get it in time
+	hurried    time.Time                 // when a look last started a list ahead of its schedule; only Look uses this field
 }
 
 // New returns a Sender. It starts nothing.

@@ -37,7 +37,8 @@ func IsLoopback(host string) bool {
 	return host == "localhost" || err == nil && a.IsLoopback()
 }
 
-// ErrUnchecked says that whoever is on the way to a server could get the password, and read or forge leases.
+// ErrUnchecked is returned for a login that would connect to a remote database server without checking its certificate. An attacker on the network path
+// could then get the password, and read or forge leases.
 var ErrUnchecked = errors.New("the server is not on loopback, and its certificate would not be checked: add ?sslmode=verify-full to the URL, " +
 	"or set database.tls.ca (docs/kea-database.md); if the network is trusted, set database.insecure: true (as a flag: --insecure)")
 

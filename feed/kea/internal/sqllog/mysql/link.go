@@ -42,7 +42,8 @@ type endpoint struct {
 	tls              *tls.Config // nil: none
 }
 
-// CheckLogin returns an error if the hosts or the options of a login are invalid, or sqllog.ErrUnchecked. It ignores l.TLS, and connects to nothing.
+// CheckLogin returns an error if the hosts or the options of a login are invalid. It returns sqllog.ErrUnchecked if the certificate of a remote host would
+// not be checked. It ignores l.TLS, and opens no connection.
 func CheckLogin(l sqllog.Login) error {
 	l.TLS = nil
 	all, err := listEndpoints(l)

@@ -36,9 +36,11 @@ type Conn struct {
 	wasStandby bool // synchronous_standby_names was changed, and names the agent
 }
 
-// CheckLogin returns an error if the hosts or the options of a login are invalid, or sqllog.ErrUnchecked. It ignores l.TLS, and connects to nothing.
+// CheckLogin returns an error if the hosts or the options of a login are invalid. It returns sqllog.ErrUnchecked if the certificate of a remote host would
+// not be checked. It ignores l.TLS, and opens no connection.
 func CheckLogin(l sqllog.Login) error {
-	config, err := parseLogin(l) // options, the environment and a service file can all set hosts and sslmode
+	// Check the parsed configuration, not only the URL's host: options, the environment and a service file can all set the hosts and sslmode.
+	config, err := parseLogin(l)
 	if err != nil {
 		return err
 	}
