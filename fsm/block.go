@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// A snapshot is a header and blocks. Numbers are big endian.
+// A snapshot consists of a header and blocks. Numbers are big endian. The tables give each field's offset, name and size in octets. The header:
 //
 //	 0 magic       8  "LHSNAP\r\n"
 //	 8 version     2  1 to 11, by level: see snapshotVersions
@@ -23,13 +23,14 @@ import (
 //
 // A block:
 //
-//	 0 section     1  what it is part of; sections come in the order of their numbers
-//	 1 number      4  blocks before it
+//	 0 section     1  the section to which the block belongs; sections come in the order of their numbers
+//	 1 number      4  how many blocks come before this block
 //	 5 length      4  octets of data, at most 1 MiB
-//	 9 crc         4  CRC-32C over the header's crc, the 9 octets before and the data: a block of another snapshot does not fit
+//	 9 crc         4  CRC-32C over the header's crc, the 9 octets before and the data. So a block of another snapshot fails the check
 //	13 data
 //
-// The last block is of section 255: the number of blocks before it, 8 octets, and of octets of data in them, 8. Nothing follows.
+// The last block has section 255. Its data is two numbers of 8 octets each: how many blocks come before it, and how many octets of data those blocks have.
+// Nothing follows the last block.
 const (
 	snapshotMagic  = "LHSNAP\r\n"
 	snapshotHeader = 56

@@ -15,12 +15,12 @@ type Change struct {
 	AgeMS int64 // milliseconds between the client's last transaction and the proposal of the log entry; used instead of LastTransaction
 }
 
-// The payload of a changes entry is a session, the number of changes, a varint, and the changes. One change:
+// The payload of a changes entry has three parts: a session, the number of changes as a varint, and the changes. Each change is encoded as follows:
 //
-//	 0 event      3 bits, kind 2 bits above, reason 3 bits above
+//	 0 event      the lowest 3 bits; the next 2 bits are the kind, and the highest 3 bits are the reason
 //	of an upsert or an end:
-//	 1 same       1: the DUID, 2: the link name, 4: the chain, 8: the options are those of the upsert or end before it, and left out;
-//	              16: the end has a client-id; 32: it has a stamp, from format level 15 on
+//	 1 same       flags. A field that equals that of the previous upsert or end is left out: 1 the DUID, 2 the link name, 4 the chain, 8 the options.
+//	              16: the end has a client-id; 32: the end has a stamp (from format level 15 on)
 //	   age        varint, zigzag, milliseconds
 //	   length     1, of the prefix, plus 192 for IPv4; then as many octets of its address as it has significant ones
 //	   iaid       4

@@ -130,8 +130,9 @@ func chained(before uint64, l *raft.Log) uint64 {
 	return xxhash.Sum64(append(b, l.Data[:entryHeader]...))
 }
 
-// The octets of the rolling hash in a snapshot, 8 each: the hash of the newest command, the index and the hash of the newest
-// checkpoint. From level 6 on, FSM.Ended follows. One more octet with the value 1 says that the cluster keeps events.
+// appendChain encodes the rolling hash for a snapshot. It appends three numbers of 8 octets each: the rolling hash after the newest command, the index of
+// the newest checkpoint, and the hash of that checkpoint. In the snapshot, FSM.Ended follows, from format level 6 on. If the cluster keeps events, one more
+// octet with the value 1 comes last.
 func appendChain(dst []byte, chain uint64, mark Checkpoint) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, chain)
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, mark.Index), mark.Hash)

@@ -12,16 +12,17 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// The payload of a complete entry is the limit of a tick, as a varint, and then the records up to its end. A record is:
+// The payload of a TypeComplete entry begins with the work limit of the entry's tick, as a varint. The rest of the payload is a sequence of proof.Record
+// values, each encoded as follows:
 //
 //	source    varint
 //	agent     its length as a varint, then the name
 //	complete  varint: cluster time
-//	flags     1 octet: the partner in the lowest two bits, 4 polls, 8 sole, 16 runs; 32 adds 4 to the partner, 64 more;
-//	          from level 15 on: 128 state
-//	left out  how many as a varint, then the prefixes
-//	more      only with that flag: the database and the time of contact in 8 octets each, and the replaced agent like the agent
-//	state     only with that flag: the watch in 1 octet, and the epoch of an unwritten lease file as a varint
+//	flags     1 octet: the lowest two bits are Partner; 4 is Polls, 8 is Sole, 16 is Runs; 32 adds 4 to Partner;
+//	          64 means that the field "more" is present; 128 means that the field "state" is present (from level 15 on)
+//	left out  the number of prefixes as a varint, then the prefixes
+//	more      only with flag 64: Database and Contact in 8 octets each, then Replaces, encoded like the agent
+//	state     only with flag 128: Watch in 1 octet, then Unwritten as a varint
 const (
 	recordPartner  = 3
 	recordPolls    = 4
@@ -121,9 +122,9 @@ func (c *cursor) record(on level.Switches) proof.Record {
 	return r
 }
 
-// AppendGrace appends a log entry that sets the cluster's grace time: how long a lease that has run out is kept while its source is not
-// complete past its expiry. With 0, leases end by the clock. store.EndlessGrace needs Switches.EndlessGrace. The error wraps
-// binding.ErrInvalid.
+// AppendGrace appends a log entry that sets the cluster's grace time. That is how long the cluster keeps an expired lease while the agents have not proved
+// that the lease was not renewed. With a grace time of 0, leases end when they expire. The value store.EndlessGrace is allowed only if
+// Switches.EndlessGrace is on. The error wraps binding.ErrInvalid.
 func AppendGrace(dst []byte, grace time.Duration) ([]byte, error) {
 	if grace != store.EndlessGrace && (grace < 0 || grace > store.MaxGrace) {
 		return dst, fmt.Errorf("%w: grace time of %v, want 0 to %v", binding.ErrInvalid, grace, store.MaxGrace)

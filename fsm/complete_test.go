@@ -20,7 +20,7 @@ func TestRecordsThatDoNotFitAreLeftForTheNextEntry(t *testing.T) {
 	}
 }
 
-// TestGoldenOfLevel15 has what came with level 15: the state of a watch, and the endless grace time.
+// TestGoldenOfLevel15 checks two features of format level 15: the endless grace time, and the encoding of a record's Watch and Unwritten.
 func TestGoldenOfLevel15(t *testing.T) {
 	for set, want := range map[time.Duration]time.Duration{24 * time.Hour: store.EndlessGrace, time.Hour: time.Hour, 0: 0} {
 		f, b := newAtFloor(Config{}), newLog(t)

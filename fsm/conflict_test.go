@@ -114,8 +114,9 @@ func everywhere(t testingT, logs []*raft.Log) *FSM {
 	return whole
 }
 
-// TestConflictCells applies batches of two sources. What is known is source m's, of second 50; the news is m's own, or a lower or higher
-// name's, of a second before, of the same and of one after. Only a release by its own client ends another source's lease.
+// TestConflictCells checks which of two reports about one address wins. The store first gets a report of source m, dated second 50. The second report comes
+// from m, or from a source whose name sorts before or after m. It is dated one second earlier, the same second, or one second later. A source can end
+// another source's lease only by reporting a release by the client of that lease.
 func TestConflictCells(t *testing.T) {
 	slowtest.Skip(t)
 	lease, given := upsert(1), release(1)

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// converted ends a conversion, and returns a node that has started from its snapshot.
+// converted finishes the conversion of f, and returns a new state machine that was restored from a snapshot of f.
 func converted(t *testing.T, f *FSM) *FSM {
 	t.Helper()
 	_, err := f.Succeed(0, "")
@@ -25,7 +25,7 @@ func converted(t *testing.T, f *FSM) *FSM {
 }
 
 func TestOldSnapshotsAreConverted(t *testing.T) {
-	// The state hashes are those that the release of the floor computes.
+	// The expected state hashes are those that FloorRelease computes.
 	for level, want := range map[int]string{
 		1: "2a1817fb", 2: "2a1817fb", 3: "00000000", 4: "71b804dd", 5: "71b804dd", 6: "9a053786",
 		7: "420d47ac", 8: "420d47ac", 9: "88e48c29", 10: "ddfb52f9", 11: "a7249660",
@@ -51,7 +51,7 @@ func TestOldSnapshotsAreConverted(t *testing.T) {
 	}
 }
 
-// The log of level 1 has a resync that lists one of three leases. It ends the others, although it names no agent.
+// The stored log of level 1 has a resync that lists only one of three leases. The resync must end the other two leases, although it names no agent.
 func TestOldLogIsConverted(t *testing.T) {
 	f, b := New(Config{Convert: true}), newLog(t)
 	for _, name := range []string{"1-settings", "2-changes", "3-resync-begin", "4-changes", "5-resync-end", "6-tick"} {
@@ -68,7 +68,7 @@ func TestNodeHaltsAtOldEntries(t *testing.T) {
 	for _, l := range []*raft.Log{b.changes(Session{"kea", 1, 1}, upsert(1)), b.begin(Session{"kea", 1, 1}, false), b.add(AppendLevel(nil, FloorLevel-1), nil)} {
 		var halt error
 		func() {
-			defer func() { _ = recover() }() // Halt has returned
+			defer func() { _ = recover() }() // the state machine panics because this test's Halt returns
 			New(Config{Halt: func(err error) { halt = err }}).Apply(l)
 		}()
 		if !errors.Is(halt, ErrOld) {
@@ -77,7 +77,8 @@ func TestNodeHaltsAtOldEntries(t *testing.T) {
 	}
 }
 
-// One server has released a lease that another still has. Whatever the conversion makes of that, the lease is back after the resync.
+// One server has reported the release of a lease that a second server still has. The conversion may end the lease, but the second server's resync must
+// bring it back.
 func TestConvertedEndGivesWayToAServer(t *testing.T) {
 	f, b := New(Config{Convert: true}), newLog(t)
 	apply(t, f, b.add(AppendLevel(nil, 9), nil))
@@ -95,7 +96,8 @@ func TestConvertedEndGivesWayToAServer(t *testing.T) {
 	wantLive(t, node, 1)
 }
 
-// Today a forget entry drops epochs. In an old log, the batches after it were applied, and must be again.
+// From level 10 on, a forget entry deletes epochs, so later batches of those epochs are refused. At level 9 such batches were applied, so the conversion of
+// a log of level 9 must apply them too.
 func TestConversionAppliesTheSameBatches(t *testing.T) {
 	for level, want := range map[uint32]string{9: "applied", 10: "unknown epoch"} {
 		f, b := New(Config{Convert: true}), newLog(t)

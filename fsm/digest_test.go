@@ -72,7 +72,7 @@ type recording struct {
 	file string
 }
 
-// readDigests returns what the last release has recorded, by the name of the log.
+// readDigests returns the digests that the last release has recorded in testdata/digests. The key of the map is the name of the log.
 func readDigests(t *testing.T) map[string][]recording {
 	files, err := filepath.Glob("testdata/digests/*.txt")
 	errtest.Must(t, err)

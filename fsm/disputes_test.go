@@ -145,7 +145,7 @@ func TestConflictsAreInASnapshot(t *testing.T) {
 	}
 }
 
-// TestConflictsAreBounded has more of them than a node lists: it says how many it leaves out.
+// TestConflictsAreBounded creates more conflicts than a node can list. The node must report how many conflicts it has left out.
 func TestConflictsAreBounded(t *testing.T) {
 	const n, room = 5000, 4096
 	s, f := newStory(t), newFSM(t)

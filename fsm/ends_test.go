@@ -31,8 +31,8 @@ func endOf(t *testing.T, f *FSM, n int) (end binding.Entry) {
 	return end
 }
 
-// TestEndsThatNoSourceReports have the client's last transaction. An end that a
-// source reports has the time that it says.
+// TestEndsThatNoSourceReports checks the LastTransaction of ended bindings. If the cluster itself ends a binding, the time of the client's last transaction
+// stays. If a source reports the end, LastTransaction is the reported time of the end.
 func TestEndsThatNoSourceReports(t *testing.T) {
 	b, f := newLog(t), newFSM(t)
 	s := Session{Source: "kea", Epoch: 1}
@@ -58,7 +58,7 @@ func TestEndsThatNoSourceReports(t *testing.T) {
 			t.Errorf("end of %d is %v at %d, last transaction %d; want %v, %d", n, e.State, e.Changed, e.LastTransaction, state, want)
 		}
 	}
-	// An expiry is no transaction: a renewal that another source has seen before it still counts.
+	// An expiry is not a transaction of the client. So if another source reports a renewal from before the expiry, the store must still accept the renewal.
 	if r := apply(t, f, b.changes(Session{Source: "other", Epoch: 99, Sequence: 1}, upsert(1))); r.Counts.Changed != 1 {
 		t.Errorf("a renewal before the end: %+v", r.Counts)
 	}

@@ -33,14 +33,14 @@ const (
 	TypeTick        Type = 4  // advances cluster time, and expires and sweeps bindings
 	TypeSettings    Type = 5  // settings of the cluster
 	TypeLevel       Type = 6  // raises the format level
-	TypeCheckpoint  Type = 7  // carries the hash of the applied log on which a majority of the voters agrees
+	TypeCheckpoint  Type = 7  // carries the rolling hash on which a majority of the voters agrees
 	TypeForget      Type = 8  // an operator ends bindings of a source
 	TypeDocument    Type = 9  // an operator replaces a document
 	TypeVouch       Type = 10 // the leader lists the IPv4 sources whose agents are up to date
-	TypeComplete    Type = 11 // up to when agents have proved their sources complete; also a tick
+	TypeComplete    Type = 11 // says up to when the cluster has all leases of each agent's server; also does the work of a tick
 	TypeGrace       Type = 12 // an operator sets the grace time of overdue leases
-	TypeEvents      Type = 13 // the cluster has its first reader of events
-	TypeAwait       Type = 14 // the sources that are awaited after an outage
+	TypeEvents      Type = 13 // makes all nodes start to keep events, because the first reader has asked for them
+	TypeAwait       Type = 14 // lists the sources that may still have renewals to send after an outage
 )
 
 var typeNames = [...]string{"", "changes", "resync-begin", "resync-end", "tick", "settings", "level", "checkpoint", "forget", "document", "vouch", "complete", "grace", "events", "await"}
@@ -53,7 +53,7 @@ func (t Type) String() string {
 	return fmt.Sprintf("type %d", uint8(t))
 }
 
-// An entry is a header and a payload. Numbers are big endian.
+// A log entry consists of a header and a payload. Numbers are big endian. The table gives each field's offset, name and size in octets.
 //
 //	 0 magic     2  "LH"
 //	 2 version   1  1
@@ -150,7 +150,7 @@ func (u *unpacker) open(entry []byte) (opened, error) {
 type EntryError struct {
 	Index uint64 // log index of the entry
 	Type  Type   // type of the entry; 0 if it could not be read
-	Err   error  // wraps ErrCorrupt, ErrOld, or ErrVersion if a newer version of the program could apply the entry
+	Err   error  // wraps ErrCorrupt, ErrOld or ErrVersion. ErrVersion means that a newer version of the program could apply the entry
 }
 
 // Error names the log entry that cannot be applied, and says why.

@@ -140,7 +140,7 @@ func TestHaltsAtAnEntryThatCannotBeRead(t *testing.T) {
 	}
 }
 
-// begun returns an entry that begins a resync, up to its flags.
+// begun returns the first part of a resync-begin entry: the header and the session. The caller appends the flags and the rest.
 func begun(t testing.TB) []byte {
 	t.Helper()
 	e, err := appendSessionEntry(nil, TypeResyncBegin, Session{Source: "kea", Epoch: 1, Sequence: 1})

@@ -2,8 +2,8 @@ package fsm
 
 import "github.com/leasehold/leasehold/fsm/binding"
 
-// Events cost each node time and memory, so a cluster starts to keep them only when the first reader asks for them. A log entry marks that
-// start. So all nodes have the same events, and a reader can continue at any node.
+// Keeping events costs each node time and memory, so a cluster starts to keep them only when the first reader asks for them. A log entry marks the start.
+// Because all nodes start at that entry, they have the same events, and a reader can continue at any node.
 
 // AppendEvents appends a log entry that makes all nodes keep events from then on.
 func AppendEvents(dst []byte) []byte { return appendEntryHeader(dst, TypeEvents) }

@@ -17,8 +17,8 @@ const (
 	forgetMaintenance = 4
 )
 
-// AppendForget appends a log entry that ends bindings of a source at an operator's request: see store.Forget.
-// The error wraps binding.ErrInvalid.
+// AppendForget appends a log entry that ends bindings of a source at an operator's request. The store.Forget value selects the bindings. The error wraps
+// binding.ErrInvalid.
 func AppendForget(dst []byte, source string, what store.Forget) ([]byte, error) {
 	if source == "" || len(source) > MaxSource || len(what.Agent) > MaxSource {
 		return dst, fmt.Errorf("%w: names of %d and %d octets, want 1 to %d", binding.ErrInvalid, len(source), len(what.Agent), MaxSource)
@@ -59,7 +59,9 @@ func (f *FSM) applyForget(e opened, r *Result) error {
 	case what == (store.Forget{}):
 		delete(f.sources, name)
 	case src == nil || f.Level() < proofLevel || what.Maintenance:
-	case what.Agent != "" && f.Level() >= pairLevel: // without a resync, its looks would prove that its leases are gone
+	case what.Agent != "" && f.Level() >= pairLevel:
+		// Delete the epochs of this agent, and those of no known agent. If the agent still runs, it must then begin a new session with a resync. Otherwise
+		// its looks would claim that the cluster has all its leases, although the cluster has just forgotten them.
 		src.epochs = slices.DeleteFunc(src.epochs, func(e epoch) bool { return cmp.Or(v.AgentOfSession(name, e.epoch), what.Agent) == what.Agent })
 	case what.Agent != "" || what.Keep:
 		src.epochs = nil

@@ -33,7 +33,8 @@ type Config struct {
 	FeedSize int
 	// Events gets what happens to leases, for readers on this node, once FSM.KeepsEvents is true. It may be nil.
 	Events *leaseevent.Log
-	// Convert lets the state machine read data from below FloorLevel. Only one node of a cluster may do that, offline, and Succeed must follow.
+	// Convert lets the state machine read snapshots and log entries from below FloorLevel. Only one node of a cluster may convert, and only offline. The
+	// caller must call FSM.Succeed afterwards.
 	Convert bool
 }
 
@@ -47,10 +48,10 @@ type FSM struct {
 	// Only Raft's goroutine uses these fields.
 	term      uint64
 	applied   uint64           // index of the newest entry in the state
-	changes   []binding.Change // reused by every entry
+	changes   []binding.Change // a buffer for decoded changes, reused for every log entry
 	unpacker  unpacker
-	restored  uint64 // the newest change in the restored snapshot
-	converted bool   // whether leases have changed by an entry from below FloorLevel
+	restored  uint64 // the number of the newest change in the restored snapshot
+	converted bool   // whether a log entry from below FloorLevel has changed any lease
 	chain     uint64 // the rolling hash of the applied commands
 
 	mu       sync.Mutex // guards the next four fields; Raft's goroutine may read them without it
@@ -61,7 +62,7 @@ type FSM struct {
 
 	documents  atomic.Pointer[documents]
 	level      atomic.Uint32
-	raisedAt   atomic.Uint64 // see RaisedAt
+	raisedAt   atomic.Uint64 // the log index that RaisedAt returns
 	news       atomic.Uint64 // weight of the entries applied since the newest checkpoint
 	changed    atomic.Uint64 // see Changed
 	clock      atomic.Int64

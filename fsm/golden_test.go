@@ -20,11 +20,11 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// The folders testdata/v1 to v11 have what each format level has written. They are never written anew.
+// The folders testdata/v1 to v11 hold the log entries and snapshots that each format level has written. These files are never regenerated.
 
 func address4(n int) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, byte(n)}) }
 
-// lease4 is the report of the address n, which was granted at the time at.
+// lease4 returns a change that reports a lease of address4(n). The parameter at is the time at which the lease was granted.
 func lease4(n int, valid uint32, at, now binding.Time) Change {
 	l := binding.Lease4{Address: address4(n), HardwareType: 1, HardwareAddress: []byte{2, 0, 0, 0, 0, byte(n)}, ClientID: []byte("id"),
 		HostName: []byte("cpe"), RelayAgentInfo: []byte{1, 2, 'e', '1', 2, 1, byte(n)}}
@@ -38,7 +38,7 @@ func subnet4() Change {
 		Prefixes: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}, Pools: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/25")}}}
 }
 
-// goldenLog has entries of format level 1, with every event.
+// goldenLog returns log entries of format level 1, by the name of their stored file. Together they contain every kind of binding.Event.
 func goldenLog(t testing.TB) map[string]*raft.Log {
 	b := newLog(t)
 	s := Session{Source: "kea", Epoch: 0x0123456789abcdef}
@@ -56,7 +56,7 @@ func goldenLog(t testing.TB) map[string]*raft.Log {
 		"2-changes":  b.changes(next(), defineLink("lan", "2001:db8:a::/48", "7", "8"), upsert(1), upsert(2), upsert(5), pd, ta),
 	}
 	b.clock += 1500
-	next() // the begin of a resync, which has more fields today
+	next() // skip the sequence number of the resync-begin entry. That entry is left out, because the current encoding has more fields than the stored one
 	entries["4-changes"] = b.changes(next(), upsert(2), release(4), blanked, defineLink("dmz", "2001:db8:d::/64"),
 		Change{Event: binding.RemoveLink, Link: &binding.Link{Label: "dmz"}})
 	entries["6-tick"] = b.tick(1)

@@ -9,17 +9,17 @@ import (
 	"github.com/leasehold/leasehold/fsm/internal/level"
 )
 
-// A format level is a version of all data that the nodes of a cluster exchange: the types of log entry, and the snapshot format. A level
-// entry raises the level once every member supports the next one. Nodes use the features of a level only when it is active, so the last
-// release can stay in the cluster until then. Package internal/level says what MaxLevel changes.
+// A format level is a version of all data that the nodes of a cluster exchange: the types of log entry, and the snapshot format. A log entry of TypeLevel
+// raises the level once every member supports the next level. Nodes use the features of a level only when that level is active, so nodes that run the
+// previous release can stay in the cluster until then. Package internal/level lists the differences between FloorLevel and MaxLevel.
 const (
 	FloorLevel = level.Floor // the lowest level at which a cluster works
 	MaxLevel   = level.Max
 
-	FloorRelease = "0.8.0" // the release that has brought FloorLevel
+	FloorRelease = "0.8.0" // the release that introduced FloorLevel
 )
 
-// snapshotVersions is the version of the snapshots of each level.
+// snapshotVersions maps each format level to the version of the snapshot format at that level.
 var snapshotVersions = [MaxLevel + 1]uint16{1: 1, 2, 3, 3, 3, 4, 5, 6, 7, 8, 9, 10, 10, 10, 11}
 
 // switches returns the rules of the active format level.
@@ -43,8 +43,8 @@ func AppendLevel(dst []byte, level uint32) []byte {
 	return binary.AppendUvarint(appendEntryHeader(dst, TypeLevel), uint64(level))
 }
 
-// RaisedAt returns the index of the newest level entry that has replaced the rules of a working cluster; 0 if this process has applied none. A
-// snapshot should follow that entry, because the next release does not apply earlier entries.
+// RaisedAt returns the index of the newest log entry that has raised the format level from FloorLevel or above. It returns 0 if this process has applied no
+// such entry. The node should take a snapshot after that entry, because the next release cannot apply the entries before it.
 func (f *FSM) RaisedAt() uint64 { return f.raisedAt.Load() }
 
 func parseLevel(payload []byte) (uint32, error) {
@@ -62,7 +62,8 @@ func parseLevel(payload []byte) (uint32, error) {
 	return uint32(level), nil
 }
 
-// applyLevel raises the format level. A level that is active already changes nothing: two leaders may have proposed it.
+// applyLevel raises the format level. An entry for a level that is already active leaves the level as it is. Such an entry is no error, because two leaders
+// may have proposed the same level.
 func (f *FSM) applyLevel(e opened, r *Result) error {
 	level, err := parseLevel(e.payload)
 	if err != nil {

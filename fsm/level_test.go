@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raise is an entry that ends the prologue.
+// raise adds the log entry that raises the format level to FloorLevel.
 func (b *builder) raise() *raft.Log { return b.add(AppendLevel(nil, FloorLevel), nil) }
 
 func TestLevelIsRaisedOnce(t *testing.T) {

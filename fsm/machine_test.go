@@ -26,7 +26,7 @@ type testingT interface {
 	Fatalf(format string, args ...any)
 }
 
-// newAtFloor returns a state machine whose log needs no prologue.
+// newAtFloor returns a state machine that is already at FloorLevel, so a test's log need not raise the level first.
 func newAtFloor(c Config) *FSM {
 	f := New(c)
 	f.level.Store(FloorLevel)

@@ -10,8 +10,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestSweepsAndOwnersAtRandom lets sources state and sweep one lease at random. A sweep removes what its source has not stated since, and
-// nothing else. Of the sources that are left, the one with the newest transaction owns the lease.
+// TestSweepsAndOwnersAtRandom lets several sources report one lease, and begin and end resyncs, in random order. The end of a resync must remove the
+// source's report if and only if the source has not repeated it since the resync began. Among the sources that still have the lease, the source with the
+// newest transaction must own it.
 func TestSweepsAndOwnersAtRandom(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		type report struct{ second, statement int }
@@ -54,7 +55,7 @@ func TestSweepsAndOwnersAtRandom(t *testing.T) {
 	})
 }
 
-// An end is of one client. The lease that another source has given to another client stays, whichever comes first.
+// An end applies to only one client. If another source has given the address to another client, that lease must stay, in any order of the reports.
 func TestAnEndLeavesTheLeaseOfAnotherClient(t *testing.T) {
 	x, y, end := upsert(1), of(9, upsert(1)), release(1)
 	for name, say := range map[string]func(*story){

@@ -13,27 +13,28 @@ import (
 
 // These flags say that the payload of a log entry is compressed.
 const (
-	flagS2   = 2 // a block of S2 (an extension of Snappy), which begins with the uncompressed length, a varint
-	flagZstd = 4 // a frame of Zstandard (RFC 8878), from format level 15 on
+	flagS2   = 2 // the payload is a block of S2 (an extension of Snappy). The block begins with the uncompressed length as a varint
+	flagZstd = 4 // the payload is a frame of Zstandard (RFC 8878); used from format level 15 on
 )
 
 const maxPayload = MaxEntry - entryHeader
 
-// Packer compresses log entries. A batch of leases shrinks to about a fifth, because relays, clients and times repeat. That saves disk writes
-// several times over, because bbolt writes the last entries again with each new entry. A Packer is safe for concurrent use, and should be shared,
-// because it takes some megabytes. The zero value is ready.
+// Packer compresses log entries. A batch of leases shrinks to about a fifth, because relays, clients and times repeat. The saving on the disk is several
+// times larger, because bbolt rewrites the last few entries with each new entry. A Packer is safe for concurrent use. Share one Packer, because each needs
+// some megabytes of memory. The zero value is ready to use.
 type Packer struct {
 	once sync.Once
 	zstd *zstd.Encoder
 }
 
-// Append compresses the payload of an entry that another Append function has built, and appends the entry to dst. level has the switches of
-// the cluster's format level. If compression would not make the entry shorter, it is copied unchanged.
+// Append compresses the payload of a log entry, and appends the resulting entry to dst. The entry must come from one of this package's Append functions.
+// The parameter level must describe the cluster's active format level; it selects the algorithm. If compression would not make the entry shorter, Append
+// copies the entry unchanged.
 func (p *Packer) Append(dst, entry []byte, level Switches) []byte {
 	from, payload := len(dst), entry[entryHeader:]
 	dst = append(dst, entry[:entryHeader]...)
 	if level.Zstandard {
-		p.once.Do(func() { p.zstd, _ = newZstdWriter(nil, 2) }) // it fails only for invalid options
+		p.once.Do(func() { p.zstd, _ = newZstdWriter(nil, 2) }) // newZstdWriter fails only for invalid options
 		dst = p.zstd.EncodeAll(payload, dst)
 		dst[from+offFlags] |= flagZstd
 	} else {
@@ -50,14 +51,16 @@ func (p *Packer) Append(dst, entry []byte, level Switches) []byte {
 
 // unpacker decompresses log entries. The zero value is ready.
 type unpacker struct {
-	room []byte // for the payload of changes
+	room []byte // a reused buffer for the decompressed payload of a changes entry
 	zstd *zstd.Decoder
 }
 
-// unpack returns the payload of an entry with these flags. The payload of a changes entry is valid until the next call. The error wraps ErrCorrupt.
+// unpack decompresses the payload of a log entry, if the flags say that it is compressed. For a changes entry, the result is valid only until the next
+// call. The error wraps ErrCorrupt.
 func (u *unpacker) unpack(kind Type, flags byte, payload []byte) (_ []byte, err error) {
 	var room []byte
-	if kind == TypeChanges { // the state may keep slices of the other types of entry
+	// Only a changes entry may use the shared buffer. For the other types of entry, the state may keep slices of the payload.
+	if kind == TypeChanges {
 		room = u.room
 	}
 	switch flags &^ flagIgnorable {

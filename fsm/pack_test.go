@@ -75,7 +75,7 @@ func TestPackedEntryIsShorterAndDoesTheSame(t *testing.T) {
 	})
 }
 
-// Another release may pack otherwise, but must read these.
+// A later release may compress entries differently, but it must still read these stored entries.
 func TestStoredPackedEntries(t *testing.T) {
 	for _, file := range []string{"v6/packed.entry", "v15/packed.entry"} {
 		sameAs(t, leaseEntry(t, 100), stored(t, file))
@@ -96,7 +96,8 @@ func TestWhatDoesNotBecomeShorterStays(t *testing.T) {
 	})
 }
 
-// unsizedFrame is a frame of Zstandard with n octets of content. Its header has no size and a small window, so only decoding shows how large it is.
+// unsizedFrame returns a Zstandard frame with n octets of content. The frame's header declares no content size and only a small window, so a reader can
+// find the size only by decoding the frame.
 func unsizedFrame(t *testing.T, n int) []byte {
 	var frame bytes.Buffer
 	z, err := zstd.NewWriter(&frame, zstd.WithWindowSize(zstd.MinWindowSize))

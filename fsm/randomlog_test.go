@@ -18,8 +18,9 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// The last release has recorded the logs of the floor, so they must not change. A step for a new level draws random numbers
-// only once the log has that level. No entry is compressed, because the compressor's output may change with its version and the processor.
+// The logs that end at FloorLevel must not change, because the last release has recorded their digests. So a step that needs a newer level may draw random
+// numbers only after the log has reached that level. No entry is compressed, because the compressor's output may depend on its version and on the
+// processor.
 
 // logsOfLevel is how many logs of a round end at each level.
 var logsOfLevel = [...]int{fsm.FloorLevel: 150, fsm.MaxLevel: 24}
@@ -72,7 +73,7 @@ func randomLog(t *testing.T, level uint32, seed int) replay.Log {
 	n.calm = n.oneIn(2)
 	n.settings()
 	for range n.IntN(3) {
-		n.add(fsm.AppendTick(nil, 1024), nil) // the rest of the prologue
+		n.add(fsm.AppendTick(nil, 1024), nil) // ticks may come before the entry that raises the level
 	}
 	length := 300
 	if extreme := n.extreme(seed % logsOfLevel[level]); extreme != nil {
@@ -222,7 +223,8 @@ func (n *network) administer() {
 	}
 }
 
-// extreme returns the beginning of the i-th log of a round, if that log goes to a limit which random steps never reach.
+// extreme returns a function that writes the beginning of the i-th log of a round, or nil if that log is purely random. The first few logs of each round
+// use such a function to reach a limit that random steps never reach.
 func (n *network) extreme(i int) func() {
 	if all := []func(){n.manyLeases, n.manyResyncs, n.manyLinks, n.manyContests}; i < len(all) {
 		return all[i]

@@ -61,11 +61,11 @@ func (c *cursor) session() wireSession {
 // The payload of a resync-begin entry is a session and one octet of flags:
 //   - 1: the resync includes the links
 //   - 2: Statement.All
-//   - 4: the agent's name, after its length, and the server's memory, 8 octets, follow
+//   - 4: two fields follow: the agent's name, preceded by its length, and Statement.Memory in 8 octets
 //   - 8: Statement.Once
 //   - 16: Statement.IPv4
 //   - 32: Statement.Copy
-//   - 64: Statement.Host follows at the end, after its length
+//   - 64: Statement.Host follows at the end, preceded by its length
 const (
 	beginLinks = 1 << iota
 	beginAll
@@ -130,8 +130,8 @@ func (c *cursor) statement(epoch uint64) store.Statement {
 
 // AppendStatementEnd appends a log entry that ends a resync: the source has sent all its leases. The error wraps binding.ErrInvalid.
 //
-// The payload is a session, and then fields of 4 octets: end.Now; end.Lost and end.LongestLease, if one is set; end.DataAge, if end.Dated. So
-// its length shows which fields it has.
+// The payload is a session, followed by fields of 4 octets each. The first field is end.Now. Then come end.Lost and end.LongestLease, if at least one of
+// the two is set. Then comes end.DataAge, if end.Dated is true. A reader can tell from the payload's length which fields are present.
 func AppendStatementEnd(dst []byte, s Session, end store.StatementEnd) ([]byte, error) {
 	dst, err := appendSessionEntry(dst, TypeResyncEnd, s)
 	if err != nil {

@@ -55,7 +55,7 @@ func TestCatchUpDecidesWhenEndsAreForgotten(t *testing.T) {
 		s.CatchUp = catchUp
 		apply(t, f, b.settings(s))
 		c := upsert(1)
-		c.Binding.Valid, c.Binding.Preferred, c.Binding.Chain = 10, 10, nil // an end with relays is kept longer
+		c.Binding.Valid, c.Binding.Preferred, c.Binding.Chain = 10, 10, nil // no relay chain, because the store keeps an end with relay data for longer
 		apply(t, f, b.changes(Session{Source: "kea", Epoch: 1, Sequence: 1}, c))
 		b.clock += 10_000
 		if r := apply(t, f, b.tick(100)); r.Counts.Expired != 1 || r.More {

@@ -15,7 +15,8 @@ func newPushedStory(t testingT) *story {
 	return s
 }
 
-// TestExpiryIsNoWordOfTheClient has a client renew at b what it had from a, of which a's server knows nothing: there it runs out.
+// TestExpiryIsNoWordOfTheClient lets a client get a lease from source "a" and renew it at source "b". The server of "a" does not learn of the renewal, so
+// its copy expires. That expiry must not end the renewed lease.
 func TestExpiryIsNoWordOfTheClient(t *testing.T) {
 	lease, brief, over := upsert(1), upsert(1), release(1)
 	brief.Binding.Valid, over.Reason = 20, binding.Expired
@@ -36,8 +37,9 @@ func TestExpiryIsNoWordOfTheClient(t *testing.T) {
 	}
 }
 
-// TestSweptAddressTakesItsPrefixesAlong sweeps a client that came unrelayed and has an address and a prefix, which is on the address's
-// link. Without the address it belongs on another, where the sweep has been. It must not go there.
+// TestSweptAddressTakesItsPrefixesAlong sweeps a client that has an address and a delegated prefix, and that came through no relay. Such a prefix is stored
+// on the link of the address. Once the address has ended, the prefix belongs on another link, which the sweep has already passed. The prefix must not move
+// to that link, because it would escape the sweep.
 func TestSweptAddressTakesItsPrefixesAlong(t *testing.T) {
 	lease := upsert(1)
 	lease.Binding.Chain, lease.Binding.LinkName = nil, nil

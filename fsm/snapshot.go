@@ -199,7 +199,9 @@ func readSnapshot(from io.Reader, convert bool) (restored, error) {
 			return restored{}, fmt.Errorf("documents: %w", err)
 		}
 	}
-	if h.level < sessionLevel { // the header's clock is no substitute: it may come from a leader that ended no leases, or from Succeed
+	// Old snapshots do not store FSM.Ended, so use the time of the newest batch. The header's clock would be wrong: it may come from a leader that ended no
+	// leases, or from Succeed.
+	if h.level < sessionLevel {
 		r.ended = r.sources.fed()
 	}
 	return r, b.close()

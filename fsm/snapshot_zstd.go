@@ -12,16 +12,17 @@ import (
 
 const (
 	zstdLevel  = 15      // the first format level whose snapshots have a compressed store
-	zstdWindow = 1 << 20 // octets. Repetitions are in neighbouring records, so this is enough
+	zstdWindow = 1 << 20 // the compression window, in octets. It is large enough, because repeated data is in neighbouring records
 )
 
-// newZstdWriter returns an encoder that uses up to so many processors. It adds no checksum, because blocks and entries have their own.
+// newZstdWriter returns a Zstandard encoder that uses at most the given number of processors. The encoder adds no checksum, because snapshot blocks and log
+// entries have their own checksums.
 func newZstdWriter(w io.Writer, processors int) (*zstd.Encoder, error) {
 	return zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(zstdWindow),
 		zstd.WithEncoderConcurrency(processors), zstd.WithEncoderCRC(false))
 }
 
-// compressed is a store that is written as a Zstandard stream.
+// compressed wraps a view of the store, so that its snapshot is written as a Zstandard stream.
 type compressed struct{ view *store.View }
 
 // WriteTo compresses the store into w. It returns the size before compression.
@@ -37,7 +38,7 @@ func (c compressed) WriteTo(w io.Writer) (int64, error) {
 	return n, z.Close()
 }
 
-// restoreCompressed reads what compressed has written. Other goroutines decompress while this one builds the store.
+// restoreCompressed builds a store from the output of compressed.WriteTo. The decoder's goroutines decompress while the calling goroutine builds the store.
 func restoreCompressed(r io.Reader) (*store.Store, error) {
 	z, err := zstd.NewReader(r, zstd.WithDecoderMaxWindow(zstdWindow))
 	if err != nil {

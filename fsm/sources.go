@@ -14,7 +14,7 @@ import (
 // Limits on the sources and epochs that the state machine remembers.
 const (
 	MaxSources = 1024                  // maximum number of sources in a cluster
-	MaxEpochs  = 8 + 2*store.MaxAgents // epochs that are remembered for each source; all agents may restart at once
+	MaxEpochs  = 8 + 2*store.MaxAgents // maximum number of epochs remembered for a source; enough for all its agents to restart at once
 )
 
 // ErrTooManySources is returned for a batch from a new source if the cluster already has MaxSources sources.
@@ -125,9 +125,12 @@ func (s sources) applied(name string, number uint64) (uint64, bool) {
 	return 0, false
 }
 
-// The octets of the sources in a snapshot: how many, a varint, then, by name: the name after its length, a varint; 8 unused
-// octets; the clock of its newest batch, 8 octets; how many epochs, a varint, then in order: the epoch, 8 octets, and its newest
-// sequence, a varint.
+// append encodes the sources for a snapshot. It writes the number of sources as a varint, and then each source, sorted by name:
+//
+//	name    its length as a varint, then its octets
+//	unused  8 octets
+//	clock   8 octets: the cluster time of the source's newest batch
+//	epochs  their number as a varint; then, in order, each epoch in 8 octets and its newest sequence number as a varint
 func (s sources) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(s)))
 	for _, name := range slices.Sorted(maps.Keys(s)) {

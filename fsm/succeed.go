@@ -30,7 +30,7 @@ type Succession struct {
 // If clusterID is not empty, it becomes the cluster's id. clusterID must be a UUID in lower case; otherwise the error wraps
 // binding.ErrInvalid.
 //
-// A state from below FloorLevel gets that level.
+// If the state's format level is below FloorLevel, Succeed raises it to FloorLevel.
 //
 // Call Succeed offline, on a state to which no more log entries will be applied. Succeed must not run concurrently with Apply.
 func (f *FSM) Succeed(now binding.Time, clusterID string) (Succession, error) {

@@ -42,8 +42,8 @@ func VerifySnapshot(r io.Reader) (SnapshotInfo, error) {
 	return info, nil
 }
 
-// CheckSnapshotLevel reads the header of a snapshot. The error wraps ErrOld if only a conversion can read the snapshot. Other errors are as in
-// VerifySnapshot.
+// CheckSnapshotLevel reads the header of a snapshot, and checks its format level. The error wraps ErrOld if the level is below FloorLevel; such a snapshot
+// can be read only with Config.Convert. Other errors are as in VerifySnapshot.
 func CheckSnapshotLevel(r io.Reader) error {
 	_, h, err := newBlockReader(r)
 	if err == nil && h.level < FloorLevel {

@@ -6,8 +6,9 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// applyVouch applies a list of the IPv4 sources whose agents were up to date: see store.Store.Vouch. The payload is their sorted numbers, each as a
-// varint. Only leaders of format level 9 have proposed such entries. But in the log, one may follow the entry that raised the level.
+// applyVouch applies a log entry that lists the IPv4 sources whose agents were up to date (see store.Store.Vouch). The payload is the sorted numbers of
+// these sources, each as a varint. Only leaders at format level 9 proposed such entries. Higher levels must still apply them, because such an entry may
+// come after the entry that raised the level.
 func (f *FSM) applyVouch(e opened, r *Result) error {
 	c := newCursor(e.payload)
 	var sources []uint16

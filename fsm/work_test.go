@@ -77,7 +77,7 @@ func TestWorkOfAnEntryDoesNotGrowWithTheState(t *testing.T) {
 
 // work is what the entries of one type did: the most steps and octets of one entry, and the steps of all.
 type work struct {
-	name, chapter      string // the chapter has the entry with most steps
+	name, chapter      string // chapter names the part of the workload that contains the entry with the most steps
 	steps, octets, all float64
 }
 
@@ -113,7 +113,8 @@ func measure(t *testing.T, program string, s *workload) (out []work) {
 	return out
 }
 
-// recomputesBounds is the chapter of the one tick that recomputes the bounds of pages. DESIGN.md lists that as work which grows.
+// recomputesBounds names the chapter of the workload in which a tick recomputes the bounds of pages. The test does not measure this chapter, because that
+// work is known to grow with the state (see DESIGN.md).
 const recomputesBounds = "bounds"
 
 // workload is a log in chapters.

@@ -28,13 +28,13 @@ func (e Event) String() string {
 	return fmt.Sprintf("Event(%d)", uint8(e))
 }
 
-// Change is one report of a source (a DHCP server): a lease, the end of one, or the definition or removal of a link.
+// Change is one report of a source (a DHCP server): a lease, the end of a lease, or the definition or removal of a link.
 //
 // The event decides which fields are read:
 //   - Upsert reads the whole Binding.
 //   - End reads Reason, and these fields of Binding: Kind, Prefix, LastTransaction (the time of the end), DUID and IAID. The stored binding
 //     ends only if DUID and IAID both match. An End without a DUID matches any client, because Kea clears the DUID of a declined lease.
-//     For an IPv4 lease it also reads ClientID. Stamp is that of the ended lease, or 0; below format level 15 it must be 0.
+//     For an IPv4 lease, End also reads ClientID. Binding.Stamp is the stamp of the ended lease, or 0. Below format level 15 it must be 0.
 //   - DefineLink reads Link.
 //   - RemoveLink reads Link.Label.
 type Change struct {
@@ -43,8 +43,8 @@ type Change struct {
 	Binding Binding
 	Link    *Link
 
-	// ClientID is the value of option 61 of the client that an End names. It may be empty. In a pair of servers, it distinguishes two clients with
-	// the same hardware address.
+	// ClientID is used only by an End. It is the value of option 61 of the client whose lease has ended, and may be empty. In a pair of servers, ClientID
+	// distinguishes two clients with the same hardware address.
 	ClientID []byte
 }
 

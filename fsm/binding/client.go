@@ -15,8 +15,8 @@ type Entry struct {
 	Changed         Time   // cluster time of the last change of this entry (RFC 7653: time of change)
 	Change          uint64 // sequence number of the last change of this entry (see History)
 	Source          uint16 // number of the source that owns the binding
-	Generation      uint8  // with Source, it identifies the agent that has sent the binding
-	IsUnshared      bool   // whether no other server is known to have it, or to have just deleted it
+	Generation      uint8  // Source and Generation together identify the agent that has sent the binding
+	IsUnshared      bool   // true if, as far as is known, no second server has the binding or has just deleted it
 	Chain           Chain
 	Options         []byte // client options
 
@@ -68,7 +68,7 @@ type Query struct {
 
 	Family Family // limits the query to this family. All entries of a client on a link have the same family
 
-	ChangedAfter uint64 // with ByLinkAddress: allows the cursor to leave out the clients that have no Entry.Change above this
+	ChangedAfter uint64 // with ByLinkAddress: allows the cursor to skip a client if no Entry.Change of that client is above this number
 }
 
 // Cursor iterates over the clients that a query selects. The order is the same on every node: by link, then by client.
@@ -96,9 +96,9 @@ type View interface {
 	Representative(id LinkID) netip.Addr
 	// LinkPrefixes returns the link's prefixes, sorted, or nil for an unknown link. The caller must not change them.
 	LinkPrefixes(id LinkID) []netip.Prefix
-	// SelectEnded appends to dst the links that have an ended binding with this link-address in its relay chain.
+	// SelectEnded finds the links that have an ended binding whose relay chain contains the link-address, and appends these links to dst.
 	SelectEnded(dst []LinkID, linkAddress netip.Addr) []LinkID
-	// FetchAddresses brings the bindings of the addresses into the processor's caches.
+	// FetchAddresses prefetches the bindings of the addresses into the processor's caches, so that later lookups are faster.
 	FetchAddresses(addresses []netip.Addr)
 	// FindAddress returns the key and the link of the active binding of exactly this address.
 	FindAddress(a netip.Addr) (Key, LinkID, bool)
@@ -106,12 +106,13 @@ type View interface {
 	FindDelegated(a netip.Addr) (Key, LinkID, bool)
 	// Select returns a cursor over the clients that match the query.
 	Select(q Query) Cursor
-	// Reselect is like Select, but reuses the memory of old: nil, or a cursor that the caller has finished with.
+	// Reselect is like Select, but reuses the memory of the cursor in the parameter old. The caller must not use that cursor afterwards. It may be nil.
 	Reselect(old Cursor, q Query) Cursor
 
-	// IsWatched reports whether Unwatched would find nothing for any link.
+	// IsWatched reports whether every IPv6 source that should have an agent is being watched by an agent. If so, Unwatched returns "" for all links.
 	IsWatched(now Time) bool
-	// Unwatched returns an IPv6 source that no agent watches, and that may have leases on the links, or "". A nil list means all links.
+	// Unwatched returns the name of an IPv6 source that may have leases on the given links, but that no agent is watching. It returns "" if there is no
+	// such source. A nil list means all links.
 	Unwatched(links []LinkID, now Time) string
 
 	// Pinned returns how many octets of old state stay in memory only because of this view.

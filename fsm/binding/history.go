@@ -39,7 +39,8 @@ type History interface {
 	// LinksChanged returns a counter that grows whenever the definition of a link changes. After such a change, the link-address of a query
 	// may select different links. The counter is local to this node.
 	LinksChanged() uint64
-	// Reselected returns when a link with clients was last added to the links that some link-address selects, or removed from them.
+	// Reselected returns the last time at which a changed link definition altered which links a link-address selects. Only links that have clients are
+	// considered.
 	Reselected() Time
 	// LinkOf returns the link on which a change happened, without reading the changed client.
 	LinkOf(m Mark) LinkID
@@ -50,10 +51,11 @@ type History interface {
 	// At finds the entry whose last change is m, and stores that entry's client in *out, including the client's ended bindings. At returns
 	// false if the entry has changed again since m, or was removed. *out is valid until the next call.
 	At(m Mark, out *Client) bool
-	// Since reads one client, which is identified by c.DUID and by the store position m.Place. It stores in *c the client's entries that
-	// changed after m. If m.Change is 0, it stores all entries, including ended ones. The result is false if another client shares that
-	// position. *c is valid until the next call. With At alone, a subscription would read a client's thousands of ended bindings again at
-	// each change.
+	// Since reads the recent changes of one client. c.DUID and the store position m.Place identify the client. Since stores in *c the client's entries that
+	// changed after m. If m.Change is 0, it stores all entries, including ended ones. The result is false if another client has the same store position. *c
+	// is valid until the next call.
+	//
+	// The method exists for speed: a subscription that used only At would read all of a client's ended bindings, perhaps thousands, at each change.
 	Since(m Mark, c *Client) (alone bool)
 	// Keeps reports whether this view still contains the ended binding *end, which the caller has read from an earlier view. c.DUID and the
 	// argument place (see Mark.Place) identify the client.

@@ -28,7 +28,7 @@ type Link struct {
 	// lease is put on another link.
 	Complete bool
 
-	// The other fields are only shown to operators: no answer depends on them.
+	// The fields below are only shown to operators. No answer to a query depends on them.
 
 	Title         string  // the link's name in the server's configuration, if Label is not that name
 	SharedNetwork string  // IPv4: the source's links with the same value serve the same clients, so their pools count together

@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// The servers of one IPv4 source may have different pools, so each agent has its own definitions. Such a definition has a label that ends
-// with agentMark and the agent's name.
+// The servers of one IPv4 source may have different pools, so each agent has its own link definitions. The label of an agent's definition ends with
+// agentMark, followed by the agent's name.
 const agentMark = "\x00"
 
 func labelFor(agent, label string) string {

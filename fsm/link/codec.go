@@ -14,11 +14,11 @@ import (
 // ErrCorrupt is wrapped by every error about a malformed encoding of the link table.
 var ErrCorrupt = errors.New("corrupt table of links")
 
-// The binary form of a table. Numbers are unsigned varints; a text is its length and its octets; lists begin with their length. IPv4
-// addresses and prefixes are IPv4-mapped.
+// This is the binary encoding of a Table. Numbers are unsigned varints. A text is its length, followed by its octets. A list begins with its length. IPv4
+// addresses and prefixes are IPv4-mapped. "version N:" before a description means that the field or value exists from version N on.
 //
-//	version       1 octet: 3, or 4 while definitions are retired. 1 and 2 are only read. Each version has all that the one before it has
-//	review        version 2: 0, or one more than the place from which on bindings are to be looked at
+//	version       1 octet: 3, or 4 while definitions are retired. Versions 1 and 2 are read but never written
+//	review        version 2: 0 if no review is pending; otherwise 1 plus the store position at which the review continues
 //	links         a list, by number:
 //	  number      the link's number minus that of the link before it
 //	  records     client records on the link
@@ -140,7 +140,8 @@ func ParseTable(b []byte) (*Table, error) {
 	if r.err == nil && (v < tableVersion || v > retiringVersion) {
 		r.fail("version %d, want %d to %d", v, tableVersion, retiringVersion)
 	}
-	review := uint64(1) // version 1 chose links by their names alone
+	// A table of version 1 always needs a review from the start, which the value 1 means. That version chose a binding's link by the link name alone.
+	review := uint64(1)
 	if v >= provenVersion {
 		review = r.uvarint()
 	}

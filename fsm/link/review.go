@@ -7,11 +7,11 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// A review looks at all bindings, a part at a time, and moves those that belong on another link.
+// A review is a scan of all bindings, in small parts. It moves each binding that belongs on another link.
 //
-// Only a review moves bindings when a definition changes. Until the review ends, bindings may be on a link that their
-// link-address no longer selects. A relay that queries meanwhile must still get these bindings. So during a review, a link-address also
-// selects the links that it selected before the change.
+// When a link definition changes, bindings do not move at once: only a review moves them. Until the review ends, a binding may be on a link that its
+// link-address no longer selects. A relay that queries in that time must still get the binding. So during a review, a link-address also selects the links
+// that it selected before the change.
 
 // ReviewAgain requests a review: a scan of all bindings that moves each binding to its correct link. If a review
 // is running, the new review starts after the running one ends. Otherwise frequent changes could restart the review so often that it never

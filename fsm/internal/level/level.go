@@ -1,7 +1,9 @@
-// Package level has the one table from format levels to rules. All nodes must apply a log entry alike, so a changed rule takes effect only when
-// the log has raised its level. Rules ask for a switch by name. Only the readers of old formats compare numbers.
+// Package level maps each format level to the rules that apply at that level. All nodes must apply a log entry in the same way, so a changed rule takes
+// effect only after a log entry has raised the level. Code that implements a rule tests a named field of Switches. Only the code that reads old formats
+// compares level numbers.
 //
-// The store has the rules of Floor, and a switch for each rule that Max changes. CONTRIBUTING.md says how a release raises the floor.
+// The store implements the rules of level Floor. Switches has a field for each rule that differs at level Max. CONTRIBUTING.md says how a release raises
+// Floor.
 package level
 
 const (
@@ -9,12 +11,12 @@ const (
 	Max   uint32 = 15 // the newest level that this version reads
 )
 
-// Switches says which rules are in force. The zero value has those of Floor.
+// Switches says which rules are in force. The zero value selects the rules of level Floor.
 type Switches struct {
 	Watches      bool // the log says which IPv6 sources an agent watches, and which servers do not write their lease files
-	EndlessGrace bool // the grace time may be unlimited, and is by default
-	ChangedPools bool // a missing lease outside the pools of its subnet is no sign of a loss
-	Facts        bool // the store keeps what each server has, and derives the lease of an address
+	EndlessGrace bool // the grace time may be unlimited, and unlimited is the default
+	ChangedPools bool // a lease that is missing from a resync does not indicate data loss if its address is outside the pools of its subnet
+	Facts        bool // the store keeps what each server has reported, and derives the lease of an address from these reports
 	Zstandard    bool // entries are compressed with Zstandard, in place of S2
 }
 
