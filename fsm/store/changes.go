@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/internal/prefetch"
 )
 
-// ChangeAt converts the cluster time t to a change number. All changes made at t or later have a higher number than the
-// result. No earlier change has a higher number.
+// ChangeAt converts the cluster time t to a change number. Changes made at t or later have a higher number than the result. Changes made before t have at
+// most that number.
 func ChangeAt(t binding.Time) uint64 {
 	return binding.ChangesFrom(t)
 }
@@ -23,8 +23,8 @@ var _ binding.History = (*View)(nil)
 // this node, and keeps growing when the store is restored from a snapshot.
 func (v *View) LinksChanged() uint64 { return v.linksChanged }
 
-// Reselected returns when a link definition last made a link-address select or no longer select a link with clients. It is the same on
-// every node. It is 0 if that has never happened.
+// Reselected returns the last time at which a changed link definition altered which links a link-address selects. Only links that have clients are
+// considered. The time is the same on every node. It is 0 if that has never happened.
 func (v *View) Reselected() binding.Time { return v.reselected }
 
 // LinkOf returns the link on which a change was made.

@@ -49,7 +49,7 @@ func sameClients(v *store.View, what string, order map[[2]string]int, got []stor
 	return nil
 }
 
-// everyClient walks over the IPv6 clients, with their ends.
+// everyClient returns a cursor over all IPv6 clients, including their ended bindings.
 func everyClient(v *store.View) binding.Cursor { return v.Select(binding.Query{Ended: true}) }
 
 func isLive(b *held) bool { return b.state == binding.Active }

@@ -137,8 +137,8 @@ func (c *Cursor) lead() bool {
 	return false
 }
 
-// skipUnchanged moves the cursor past its record or page, if that has no change after query.ChangedAfter. It reports whether it has moved past
-// anything. If not, it moves the cursor back to the client's first record, which an earlier call may have skipped.
+// skipUnchanged skips the cursor's current page or record, if that page or record has no change after query.ChangedAfter. It reports whether it has skipped
+// anything. If it skips nothing, it moves the cursor back to the first record of the current client, because an earlier call may have skipped that record.
 func (c *Cursor) skipUnchanged() bool {
 	p, after := &c.path, c.query.ChangedAfter
 	if p.Page.Newest() <= after {

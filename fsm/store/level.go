@@ -6,24 +6,27 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
-// SetLevel makes the store apply changes by the rules of a format level from now on. A new store has the rules of the floor. So does a store that is
-// restored from an older snapshot.
+// SetLevel makes the store apply all further changes by the rules of the given format level. A new store uses the rules of level.Floor. A store that is
+// restored from a snapshot of a level below the floor also uses the rules of level.Floor.
 func (s *Store) SetLevel(number uint32) {
 	s.begin(0, 0)
 	defer s.mu.Unlock()
 	s.context.Level = level.At(number)
 }
 
-// ReviewLinks makes Maintain check the link of every binding. The log entry that reaches the floor does that.
+// ReviewLinks makes Maintain check whether each binding is on the correct link. The state machine calls it when a log entry raises the format level from
+// below level.Floor.
 func (s *Store) ReviewLinks() {
 	s.begin(0, 0)
 	defer s.mu.Unlock()
 	s.context.Links.ReviewAgain()
 }
 
-// DoubtEnds marks the ends after the given change as swept, so that any report can undo them. It reads the whole store, and serves the conversion of
-// an old log. In a conversion, today's rules may end a lease that the old rules kept: one server has ended the lease, and a second server still has
-// it. The resync of the second server then brings the lease back.
+// DoubtEnds marks ended bindings as swept, so that any later report of the lease can undo the end. It affects the ends whose change number is higher than
+// the parameter after. It reads the whole store.
+//
+// DoubtEnds is used when an old log is converted. If one server has ended a lease and a second server still has it, the current rules may end a lease that
+// the old rules kept. After DoubtEnds, the next resync of the second server brings that lease back.
 func (s *Store) DoubtEnds(after uint64) {
 	s.begin(0, 0)
 	defer s.mu.Unlock()

@@ -13,9 +13,10 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
 )
 
-// model is the store as a list, with a scan for everything. It does not know which report wins: package rules has the tests for that.
+// model is a simple reference for the store: a list of bindings, which is scanned for every query. The model does not decide between conflicting reports.
+// Package rules has the tests for those decisions.
 type model struct {
-	bindings []*held     // in force and ended
+	bindings []*held     // both active and ended bindings
 	links    *link.Table // gets the same definitions as the store
 	clock    binding.Time
 }
@@ -32,7 +33,7 @@ type held struct {
 
 func newModel() *model { return &model{links: link.New()} }
 
-// load copies the store's records, without any index or cursor.
+// load replaces the model's bindings with those of the store. It reads the records directly, without any index or cursor.
 func (m *model) load(s *store.Store) {
 	v := s.View()
 	defer v.Release()

@@ -18,9 +18,9 @@ type news struct {
 	changes []binding.Change
 }
 
-// drawNews draws what several sources say. All that is said of a key is about one client, no two sources speak of one
-// moment, and where several have a key none ends it: the conflict table settles the rest by the
-// order of the log, because an end that comes after an end is not remembered.
+// drawNews draws random reports of several sources. The reports are limited so that the result does not depend on their order in the log. All reports of a
+// key are about one client, and no two sources report the same time. If several sources have a key, none of them ends the lease. Without these limits the
+// order would matter, because the store does not remember an end that follows another end.
 func drawNews(t *rapid.T) (all []news) {
 	for i, a := range append(storetest.WorldAddresses, storetest.WorldPrefixes...) {
 		first := binding.Change{Event: binding.Upsert}
@@ -33,7 +33,9 @@ func drawNews(t *rapid.T) (all []news) {
 		b.DUID = []byte(rapid.SampledFrom(storetest.WorldDUIDs).Draw(t, "duid"))
 		b.IAID = uint32(i)
 		b.Valid, b.Preferred = 1000, 500
-		isRelayed := rapid.Bool().Draw(t, "relayed") // a report without relays would keep those of the one before it
+		// Either all reports of a key have relay data, or none has. A report without relay data would keep the data of the previous report, so the order
+		// would matter.
+		isRelayed := rapid.Bool().Draw(t, "relayed")
 		sources := rapid.SliceOfNDistinct(rapid.SampledFrom(storetest.WorldSources), 0, 3, rapid.ID).Draw(t, "sources")
 		for n, source := range sources {
 			one := news{source: source}

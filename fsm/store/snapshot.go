@@ -17,9 +17,9 @@ import (
 	"github.com/leasehold/leasehold/internal/prefetch"
 )
 
-// The snapshot of a store, all numbers little endian:
+// This is the format of a store's snapshot. Sizes are in octets, and all numbers are little endian.
 //
-//	magic        8   "LHSTORE" and the version: 4; 3 below format level 15; 2 below level 10; 1 below level 6
+//	magic        8   "LHSTORE" and the version: 1 below format level 6, 2 below level 10, 3 below level 15, and 4 from level 15 on
 //	index        8
 //	clock        8
 //	mark         8   of the newest change
@@ -42,10 +42,10 @@ import (
 //	end          2   size 0
 //	records      8   how many
 //
-// Equal stores have equal snapshots: a large client is always split into records by the same rule, regardless of how the pages hold it.
+// Equal stores have equal snapshots. To ensure this, a large client is always split into records by the same rule, however the pages in memory divide it.
 const (
-	firstMagic     = "LHSTORE\x01" // only read
-	sessionsMagic  = "LHSTORE\x02" // only read
+	firstMagic     = "LHSTORE\x01" // an old version, which is read but never written
+	sessionsMagic  = "LHSTORE\x02" // an old version, which is read but never written
 	level14Magic   = "LHSTORE\x03"
 	snapshotMagic  = "LHSTORE\x04"
 	snapshotBuffer = 1 << 16

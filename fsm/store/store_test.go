@@ -35,7 +35,7 @@ type machine struct {
 	views []heldView
 	steps int
 
-	listsLinks map[string]bool // by source: whether its newest resync has the links
+	listsLinks map[string]bool // for each source, whether its newest resync includes the link definitions
 }
 
 func newMachine(h record.Hasher) *machine {
@@ -44,7 +44,8 @@ func newMachine(h record.Hasher) *machine {
 	return x
 }
 
-// apply sends one change. A lease of an address that the store has never heard of must be stored as it is. No other address may be touched.
+// apply sends one random change to the store. It checks that a lease of a new address is stored unchanged. It also checks that the leases of other clients
+// at other addresses stay the same.
 func (x *machine) apply(t *rapid.T) {
 	x.index++
 	source, c := rapid.SampledFrom(storetest.WorldSources).Draw(t, "source"), storetest.DrawChange(t, x.model.clock)
@@ -78,8 +79,8 @@ func sameLease(a, b *binding.Binding) bool {
 	return sameTimes && a.IAID == b.IAID && bytes.Equal(a.DUID, b.DUID) && bytes.Equal(a.Chain, b.Chain) && bytes.Equal(a.Options, b.Options)
 }
 
-// settle lets the store move its bindings, and loads the model. An address has at most one lease, which is on its own link. A sweep ends a
-// lease where it is.
+// settle lets the store move its bindings to their correct links, and then loads the model. It checks that each address has at most one lease, and that the
+// lease is on the correct link. The link is not checked during a sweep, because the store does not move a lease that the sweep will end.
 func (x *machine) settle(t *rapid.T) {
 	x.store.ReviewAll(x.model.clock)
 	x.model.load(x.store)
@@ -93,7 +94,7 @@ func (x *machine) settle(t *rapid.T) {
 	}
 }
 
-// resync begins or ends a complete list of a source.
+// resync picks a random source. It ends that source's resync if one is in progress, and otherwise begins one.
 func (x *machine) resync(t *rapid.T) {
 	x.index++
 	name := rapid.SampledFrom(storetest.WorldSources).Draw(t, "source")

@@ -17,7 +17,8 @@ func (v *View) facts() rules.FactsView {
 	return rules.FactsView{Table: &v.table, Sources: &v.sources, Withheld: &v.withheld}
 }
 
-// AgentOf returns the agent whose server has an active binding; "" if the binding belongs to no single agent, or if the server has lost it.
+// AgentOf returns the name of the agent whose server has the active binding e. It returns "" if the binding belongs to no single agent, or if the server
+// has lost the binding.
 func (v *View) AgentOf(e *binding.Entry) string {
 	servers := v.sources.Servers()
 	if origin := servers.Of(e.Source, e.Generation); !origin.IsLost {
@@ -26,7 +27,8 @@ func (v *View) AgentOf(e *binding.Entry) string {
 	return ""
 }
 
-// IsEndedElsewhere reports whether another server has ended an active binding. A server that was down at the release still has such a binding.
+// IsEndedElsewhere reports whether some server has ended the lease e, although e is active in the store. For example, a server that was down when the
+// client released the lease still has its old copy.
 func (v *View) IsEndedElsewhere(duid []byte, e *binding.Entry) bool {
 	return v.facts().WasEnded(binding.Key{Prefix: e.Prefix, Delegated: e.Kind == binding.PD}, duid)
 }
@@ -34,7 +36,7 @@ func (v *View) IsEndedElsewhere(duid []byte, e *binding.Entry) bool {
 // Grace returns how long an overdue lease is kept.
 func (v *View) Grace() time.Duration { return time.Duration(v.sources.Grace) * time.Millisecond }
 
-// Proofs returns how complete the leases of a source are. ok is false for an unknown source.
+// Proofs returns what the agents' looks have proved about a source: up to when the cluster has all its leases. ok is false for an unknown source.
 func (v *View) Proofs(name string) (status proof.Status, ok bool) {
 	return v.sources.Completeness(name, func(a netip.Addr) bool {
 		_, _, leased := v.FindAddress(a)
@@ -42,18 +44,20 @@ func (v *View) Proofs(name string) (status proof.Status, ok bool) {
 	})
 }
 
-// Completeness is like Proofs, but also lists the IPv4 leases that get no answer. It may have to read thousands of leases.
+// Completeness is like Proofs, but also lists the source's IPv4 leases about which queries get no answer. It may have to read thousands of leases.
 func (v *View) Completeness(name string) (status proof.Status, ok bool) {
 	status, ok = v.Proofs(name)
 	v.facts().AddToStatus(name, &status)
 	return status, ok
 }
 
-// IsWatched reports whether an agent watches each IPv6 source that expects one. If so, Unwatched finds nothing.
+// IsWatched reports whether every IPv6 source that should have an agent is being watched by an agent. If the result is true, Unwatched returns "" for all
+// links.
 func (v *View) IsWatched(now binding.Time) bool { return v.sources.IsWatched(now) }
 
-// Unwatched returns an IPv6 source that expects an agent, that no agent watches, and that may have leases on the links. The view may then lack
-// leases. A nil list means all links. An empty list means a link that the view does not know. The result is empty if there is no such source.
+// Unwatched returns the name of an IPv6 source whose leases on the given links may be missing from the view. Such a source should have an agent, but no
+// agent is watching its servers. The result is "" if there is no such source. A nil list of links means all links. An empty list that is not nil means a
+// link that the view does not know.
 func (v *View) Unwatched(links []binding.LinkID, now binding.Time) string {
 	return v.sources.Unwatched(links, now)
 }
@@ -88,13 +92,13 @@ func (v *View) HasSeveralSources(a netip.Addr) bool { return v.sources.HasSevera
 // may be in a new subnet of any server.
 func (v *View) MayLease(source string, a netip.Addr) bool { return v.sources.MayLease(source, a) }
 
-// AppendPools appends the IPv4 pools of all sources: see proof.Judge.
+// AppendPools appends the IPv4 pools of all sources to dst. It implements a method of proof.Judge.
 func (v *View) AppendPools(dst []binding.Pool) []binding.Pool {
 	return v.sources.AppendPools(dst)
 }
 
-// Stating reports whether the source's session with this epoch has a resync in progress. The argument within is an age limit: a resync that
-// began longer ago does not count, because a resync may never end.
+// Stating reports whether the source's session with this epoch has a resync in progress. A resync is ignored if it is older than the duration in the
+// parameter within, because some resyncs never end.
 func (v *View) Stating(name string, epoch uint64, within time.Duration) bool {
 	return v.sources.Stating(name, epoch, within)
 }
@@ -112,8 +116,8 @@ func (v *View) AgentOfSession(name string, epoch uint64) string {
 	return v.sources.AgentOfSession(name, epoch)
 }
 
-// Agents returns the agent name of each resync that the store remembers for the source. Resyncs with Statement.All are skipped, and so
-// are those of agents whose servers do not count. The list may contain duplicates.
+// Agents returns the agent name of each resync that the store remembers for the source. It skips resyncs with Statement.All. It also skips the resyncs of
+// agents that the source has forgotten, or whose servers are in maintenance. The list may contain duplicates.
 func (v *View) Agents(name string) (agents []string) { return v.sources.Agents(name) }
 
 // Awaited returns what Store.Await has set. since is 0 if no source is awaited.
