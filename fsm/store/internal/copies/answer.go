@@ -10,9 +10,9 @@ import (
 // Answer is the lease of an address. Its three fields are facts of one client, and often point to the same fact. All are nil if the address has no
 // lease.
 type Answer struct {
-	Owner   *Fact // the fact of the server that owns the lease
+	Owner   *Fact // the fact of the server that the store records as the source of the lease
 	Version *Fact // the fact with the client's last transaction
-	Port    *Fact // nil if no server knows the port
+	Port    *Fact // the fact that gives the client's port; nil if no server knows the port
 }
 
 // Derive returns the lease of the address, and sets the Verdict of each fact. The result depends on the facts, their servers and the time. It does
@@ -22,7 +22,8 @@ func (all Facts) Derive(ipv4 bool, now Time) (a Answer) {
 		all[i].Use, all[i].Settled = all.useOf(&all[i], now)
 	}
 	first, use := all.chooseClient()
-	if first != nil && (use != Maybe || !ipv4) { // DHCPv4 can be silent, and DHCPv6 cannot
+	// If the best client only may be using the address (Maybe), DHCPv4 gives no answer. DHCPv6 cannot stay silent, so it answers with that client.
+	if first != nil && (use != Maybe || !ipv4) {
 		a = all.chooseLease(first)
 	}
 	for i := range all {
@@ -38,8 +39,8 @@ func (all Facts) Derive(ipv4 bool, now Time) (a Answer) {
 	return a
 }
 
-// isStillThere reports whether the server of x counts, and still holds the lease. That server may confirm the lease to the client without writing
-// it.
+// isStillThere reports whether the server of x still has the lease x. Such a server may confirm the lease to the client without writing anything. The
+// result is false if the server has no running agent or is in maintenance. It is also false if another agent has seen the lease end in the same database.
 func (all Facts) isStillThere(x *Fact) bool {
 	return x.Held && x.Server.counts() && !all.has(func(y *Fact) bool { return shareDatabase(y, x) && covers(y, x) })
 }
@@ -54,7 +55,8 @@ func (all Facts) UseOfClient(x *Fact) (use Use) {
 	return use
 }
 
-// chooseClient returns a fact of the client that ranks first for the address, or nil if all clients are gone.
+// chooseClient chooses the client that gets the address. It returns a fact of that client, and the client's Use. The fact is nil if the Use of all clients
+// is Gone.
 func (all Facts) chooseClient() (first *Fact, best Use) {
 	for i := range all {
 		x := &all[i]
@@ -69,7 +71,7 @@ func (all Facts) chooseClient() (first *Fact, best Use) {
 	return first, best
 }
 
-// chooseLease puts the lease of a client together.
+// chooseLease builds the Answer for one client: among the facts of that client, it chooses the owner, the newest version and the port.
 func (all Facts) chooseLease(client *Fact) (a Answer) {
 	for i := range all {
 		if x := &all[i]; x.Use != Gone && x.IsOfClient(client) && (a.Owner == nil || x.speaksBefore(a.Owner)) {
@@ -79,7 +81,8 @@ func (all Facts) chooseLease(client *Fact) (a Answer) {
 	a.Version = a.Owner
 	for i := range all {
 		x := &all[i]
-		isOnlyDeleted := x.End != Released && !x.Renewed && x.Server.Source == a.Owner.Server.Source // a deletion does not undo a move or a renewal
+		// A fact that a server has only deleted can still give the version or the port, because a deletion does not undo the client's move or renewal.
+		isOnlyDeleted := x.End != Released && !x.Renewed && x.Server.Source == a.Owner.Server.Source
 		hasLapsed := x.Use == RanOut && x.Expiry() < a.Owner.At
 		stillApplies := x.Use != Gone || (x.End == NoEnd && x.Renewed) || isOnlyDeleted
 		if !x.HasLease() || !stillApplies || hasLapsed || !x.IsOfClient(a.Owner) {
@@ -108,7 +111,7 @@ func (x *Fact) isNewer(y *Fact) bool {
 	return x.At > y.At
 }
 
-// speaksBefore reports whether x ranks before y as the owner of the lease. Both are facts of one client.
+// speaksBefore reports whether x is a better choice than y for Answer.Owner. Both must be facts of one client.
 func (x *Fact) speaksBefore(y *Fact) bool {
 	switch {
 	case x.Use != y.Use:
@@ -123,7 +126,8 @@ func (x *Fact) speaksBefore(y *Fact) bool {
 	return x.Seen >= y.Seen
 }
 
-// follows reports whether the lease x comes after y. The order in which a server had the leases decides first, and then their times.
+// follows reports whether the lease x is later than the lease y. If a server has moved on from only one of the two (see isPassed), that lease is the
+// earlier one. Otherwise the times of the transactions decide.
 func (all Facts) follows(x, y *Fact) bool {
 	xPassed, yPassed := all.isPassed(x), all.isPassed(y)
 	switch {
@@ -151,8 +155,8 @@ func (all Facts) isPassed(x *Fact) bool {
 	})
 }
 
-// hasMovedWithin reports whether the server s has the client of x at another port, with the stamp of x. Then the client has renewed and moved within
-// one second, and the agent may have reported only the move.
+// hasMovedWithin reports whether the server s has a lease with the same client and stamp as x, but at another port. In that case the client has renewed and
+// then moved within one second, and the agent of s may have reported only the move.
 func (all Facts) hasMovedWithin(s *Server, x *Fact) bool {
 	return all.has(func(z *Fact) bool {
 		isElsewhere := x.HasPort && z.HasPort && !z.isAtPortOf(x)
@@ -160,13 +164,15 @@ func (all Facts) hasMovedWithin(s *Server, x *Fact) bool {
 	})
 }
 
-// conflictOf returns how x disagrees with the answer; 0 if it does not. first is the result of chooseClient. It is set even if DHCPv4 is silent.
+// conflictOf returns the kind of conflict between the fact x and the answer a, or 0 if there is no conflict. The parameter first is the result of
+// chooseClient. It is set even if a is empty because DHCPv4 stays silent about the address.
 func (all Facts) conflictOf(x, first *Fact, a *Answer, now Time) binding.ConflictKind {
 	if !x.HasLease() || x.Expiry() <= now {
 		return 0
 	}
 	isEndedElsewhere := func(y *Fact) bool { return y.Server.Source != x.Server.Source && covers(y, x) }
-	// An outdated copy is no conflict: its agent has yet to report. An end in a working pair is a conflict only after all agents have looked.
+	// A lease whose Use is Maybe can be a conflict only if its own server has ended it. Without such an end, the copy is only outdated, and its agent has
+	// not reported yet. If the two servers of the pair stayed in contact, the conflict is reported only after all agents have looked.
 	isEndInDoubt := x.Use == Maybe && x.End != NoEnd && (!x.WasTogether() || x.Server.allLookedSince(x.Seen))
 	switch {
 	case x.Use == Gone:
@@ -187,7 +193,8 @@ func (all Facts) conflictOf(x, first *Fact, a *Answer, now Time) binding.Conflic
 	return 0
 }
 
-// StandsForConflict reports whether x is the last fact with its source, client and kind of conflict. Operators are told only of that fact.
+// StandsForConflict reports whether x is the fact that represents its conflict in the list for operators. Several facts can have the same source, client
+// and kind of conflict. Only the last of them is listed.
 func (all Facts) StandsForConflict(x *Fact) bool {
 	for i := len(all) - 1; &all[i] != x; i-- {
 		if y := &all[i]; y.Conflict == x.Conflict && y.Server.Source == x.Server.Source && y.IsOfClient(x) {
@@ -197,7 +204,8 @@ func (all Facts) StandsForConflict(x *Fact) bool {
 	return true
 }
 
-// Opponent returns the fact against which x has lost. That is the answer, or else the newest fact that contradicts x, or else x itself.
+// Opponent returns the fact that is the other side of a conflict with x. If the address has a lease, the result is the fact that owns the lease. Otherwise
+// it is the newest fact that ends x or belongs to another client. If there is no such fact either, the result is x itself.
 func (all Facts) Opponent(x *Fact) *Fact {
 	found := x
 	for i := range all {
@@ -213,7 +221,7 @@ func (all Facts) Opponent(x *Fact) *Fact {
 	return found
 }
 
-// LastSeen returns when the cluster last got one of the facts.
+// LastSeen returns the latest Seen time among the facts.
 func (all Facts) LastSeen() (t Time) {
 	for i := range all {
 		t = max(t, all[i].Seen)

@@ -9,7 +9,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
-// The octets of an address's facts. Snapshots have them as they are, so this encoding may never change. Each fact has:
+// This is the binary encoding of the facts of one address. Snapshots contain it unchanged, so the encoding must never change. Each fact has these fields,
+// with their sizes in octets:
 //
 //	flags      2   in the order of Fact.flags
 //	source     2
@@ -25,7 +26,7 @@ const (
 	texts       = 7
 )
 
-// ErrMalformed is returned for octets that Append has not written.
+// ErrMalformed is returned for data that is not a valid encoding of facts.
 var ErrMalformed = errors.New("malformed facts")
 
 func (x *Fact) flags() [12]*bool {
@@ -42,7 +43,7 @@ func (x *Fact) texts() [texts - 1]*[]byte {
 	return [...]*[]byte{&x.DUID, &x.Chain, &x.LinkName, &x.Options, &x.ClientID, &x.Port}
 }
 
-// mostOctets returns how many octets Append needs for x at most.
+// mostOctets returns an upper limit for the size of the encoding of x.
 func (x *Fact) mostOctets() int {
 	n := fixedOctets + 5*binary.MaxVarintLen64 + texts*binary.MaxVarintLen16 + len(x.Server.Agent)
 	for _, text := range x.texts() {
@@ -57,7 +58,7 @@ type Codec struct {
 	agent []byte
 }
 
-// Append appends the octets of the facts to dst.
+// Append appends the encoding of the facts to dst.
 func (c *Codec) Append(dst []byte, all Facts) []byte {
 	c.texts = c.texts[:0]
 	for i := range all {
@@ -96,12 +97,12 @@ func (c *Codec) appendText(dst, text []byte) []byte {
 	return dst
 }
 
-// Servers finds the server of a stored fact. It returns nil if there is no such source.
+// Servers finds the Server of a stored fact, by the number of its source and the name of its agent. Named returns nil if there is no such source.
 type Servers interface {
 	Named(source uint16, agent []byte) *Server
 }
 
-// Read appends the facts in b to dst. They point into b. The error is ErrMalformed.
+// Read decodes the facts in b, and appends them to dst. The byte slices in the facts point into b. The only error is ErrMalformed.
 func (c *Codec) Read(dst Facts, b []byte, servers Servers) (Facts, error) {
 	c.texts = c.texts[:0]
 	for r := (reader{rest: b}); len(r.rest) > 0; {
@@ -134,7 +135,7 @@ func (c *Codec) Read(dst Facts, b []byte, servers Servers) (Facts, error) {
 	return dst, nil
 }
 
-// Validate checks what Read does not: that the fact may become a lease of the address.
+// Validate checks that the fact x would be a valid lease of the address a. Codec.Read does not check that.
 func (x *Fact) Validate(a *record.Address) error {
 	p := a.Prefix()
 	isAddress := p.IsValid() && p == p.Masked() && (a.Delegated || p.IsSingleIP()) && (x.Kind == binding.PD) == a.Delegated

@@ -14,13 +14,13 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// Package histories tests these rules on random histories, through the store. The tests here are the examples of DESIGN.md.
+// The tests in this file are the examples of DESIGN.md. Package histories tests the same rules on random histories, through the store.
 
-// pair has the facts of the servers A and B.
+// pair simulates two servers, A and B, and holds their facts about one address.
 type pair struct {
 	facts     copies.Facts
 	reporters map[byte]*copies.Reporter
-	granted   map[string]copies.Time // by client and port
+	granted   map[string]copies.Time // when each lease was granted; the key is client and port, such as "1P"
 	now       copies.Time
 	ipv4      bool
 	isApart   bool
@@ -41,8 +41,15 @@ func (p *pair) Named(_ uint16, agent []byte) *copies.Server {
 	return p.reporters[agent[0]].Server
 }
 
-// play applies steps that are ten seconds apart, and lets both agents look after each. "A+1P": A has client 1 at port P. "A-1": it reports a
-// release. "Ax1": a deletion. "A!": a decline without a client. "A=1P": it lists that lease after a restore.
+// play applies steps that are ten seconds apart, and lets both agents look after each step. It returns the last answer. Examples of steps:
+//
+//	A+1P    server A has a lease of client 1 at port P
+//	A-1     A reports that client 1 has released its lease
+//	Ax1     A reports that it has deleted the lease of client 1
+//	A!      A reports a decline that names no client
+//	A=1P    A lists the lease of client 1 at port P after a restore
+//	apart   the servers lose contact
+//	healed  the servers have contact again
 func (p *pair) play(steps string) (a copies.Answer) {
 	for step := range strings.FieldsSeq(steps) {
 		p.now += 10_000
@@ -111,7 +118,8 @@ func TestExamples(t *testing.T) {
 		{"A+1P Ax1 apart", "none", "none"},
 		{"A+1P B+1P B!", "none", "silent"},
 		{"A+1P B+1P apart B!", "none", "silent"},
-		{"apart B+1P healed B!", "1P", "silent, warning"}, // it may come from A, whose agent has missed another client
+		// In the next case, the decline may have come from server A, for another client that the agent of A has not reported.
+		{"apart B+1P healed B!", "1P", "silent, warning"},
 	} {
 		for ipv4, want := range map[bool]string{false: tc.ipv6, true: tc.ipv4} {
 			p := newPair(ipv4)

@@ -1,10 +1,10 @@
-// Package copies keeps what each server has reported of one address, and derives which lease the address has. It is pure: it reads no clock,
-// and knows no table. DESIGN.md has the rules, with examples.
+// Package copies keeps what each DHCP server has reported about one address, and derives from these reports which lease the address has. The package reads
+// no clock, and does not access the store's tables. DESIGN.md has the rules, with examples.
 //
-//	fact.go     a Fact, and what is known of its Server
-//	report.go   a report changes the facts of its own server, and no others
-//	use.go      the rows that say whether a client may still use a lease
+//	fact.go     the types Fact and Server
+//	report.go   how a report changes the facts of the server that has sent it
+//	use.go      the rules that say whether a client may still use a lease
 //	answer.go   Derive chooses the client and its port, and finds conflicts
 //	keep.go     for how long facts are kept
-//	codec.go    their octets
+//	codec.go    the binary encoding of facts
 package copies

@@ -11,7 +11,7 @@ import (
 // Time is cluster time.
 type Time = binding.Time
 
-// rounding is by how many milliseconds two times of one transaction may differ, because servers write whole seconds.
+// rounding is the largest difference, in milliseconds, between two reported times of one transaction. The times differ because servers write whole seconds.
 const rounding = record.ExpiryRounding
 
 func distance(x, y Time) Time { return max(x-y, y-x) }
@@ -20,38 +20,49 @@ func distance(x, y Time) Time { return max(x-y, y-x) }
 type Server struct {
 	Source     uint16
 	SourceName string
-	Agent      string // empty: the facts come from a command, or from a feeder that is gone
-	Runs       bool   // whether an agent watches the server. Other programs may stop at any time, and never withdraw their reports
+	// Agent is the name of the server's agent. It is empty if the facts come from a command, or from a feeder that the cluster has forgotten.
+	Agent string
+	// Runs is true if the feeder is an agent, which watches the server continuously. Any other feeder may stop at any time, and may never report that its
+	// leases have ended.
+	Runs bool
 
-	Maintenance   Time   // since when the server is in maintenance, and so does not count; 0: it counts
-	HasPartner    bool   // whether another server of its source counts, and has data of its own
-	IsOnlyWitness bool   // the server may have a partner that has no agent in this source
-	Database      uint64 // equal for agents that read one database; else 0
+	// Maintenance is the time at which the server's maintenance began. It is 0 if the server is not in maintenance.
+	Maintenance Time
+	// HasPartner is true if the source has another server with its own copy of the leases. That server must have a running agent, and must not be in
+	// maintenance.
+	HasPartner bool
+	// IsOnlyWitness is true if the server's agent is the only agent of the source, and the server may have a partner whose leases no agent reports.
+	IsOnlyWitness bool
+	// Database identifies the server's lease database. Agents that read the same database have the same value. It is 0 if no database is known.
+	Database uint64
 
-	Looked         Time // the cluster has all that the server had at this time
-	PartnersLooked Time // like Looked, for all other servers of the source that count
+	Looked         Time // the cluster has received all leases that the server had at this time
+	PartnersLooked Time // the oldest Looked among the server's partners (see HasPartner); record.Never if there is no partner
 	Complete       Time // all renewals in the source before this time have been reported
 
-	Apart              Time // when an agent last saw a server of its source without its partner
+	Apart              Time // the last time at which an agent saw that a server of this source had no contact with its partner
 	AloneFrom, AloneTo Time // the last period in which this server had no contact with its partner
 
-	Memory   uint32 // the Memory of the server's newest resync
-	WentBack Time   // the begin of the last resync that showed that the server's data went back
+	Memory   uint32 // the Origin.Memory of the server's newest resync
+	WentBack Time   // the start of the last resync that showed that the server has lost data or has returned to older data
 }
 
-// counts reports whether a running agent speaks for the server.
+// counts reports whether the server has a running agent and is not in maintenance.
 func (s *Server) counts() bool { return s.Runs && s.Maintenance == 0 }
 
-// allLookedSince reports whether the cluster knows what all servers of the source did up to t.
+// allLookedSince reports whether the agents of this server and of all its partners have looked after the time t. The cluster then knows all that these
+// servers did up to t. This server's own look is not required if the server has no running agent or is in maintenance.
 func (s *Server) allLookedSince(t Time) bool {
 	return s.PartnersLooked > t && (s.Looked > t || !s.counts())
 }
 
 // Lease is a lease as a server has reported it.
 type Lease struct {
-	Kind                     binding.Kind
-	IAID, Preferred, Valid   uint32 // Valid is 0 if only an end was reported
-	Stamp                    uint32 // the last transaction by the granting server's clock, in seconds modulo 2^32. An end may have none
+	Kind                   binding.Kind
+	IAID, Preferred, Valid uint32 // Valid is 0 if only an end was reported
+	// Stamp is the time of the last transaction by the clock of the server that granted the lease, in seconds modulo 2^32. It may be 0 if only an end was
+	// reported.
+	Stamp                    uint32
 	LastTransaction          Time
 	DUID                     []byte
 	Chain, LinkName, Options []byte
@@ -60,16 +71,16 @@ type Lease struct {
 // Expiry returns when the lease runs out, or record.Never.
 func (l *Lease) Expiry() Time { return record.ExpiryOf(l.Valid, l.LastTransaction) }
 
-// End says how a server has ended a lease. After a restore, the server may hold the lease again. A higher value is stronger evidence that the client
-// has left.
+// End says how a server has ended a lease. A higher value is stronger evidence that the client has stopped using the address. A fact can have an End and
+// still be Held, because a restore from a backup can bring an ended lease back.
 type End uint8
 
 // The values of End.
 const (
-	NoEnd       End = iota // the server still holds the lease, or lacks it for no known reason
+	NoEnd       End = iota // the server still has the lease, or the lease has disappeared for no known reason
 	Overwritten            // another client's lease has replaced the lease
-	Deleted                // by an operator, by the partner, or by a release that looks like a deletion
-	Released               // released or declined; or deleted, and then given to another client
+	Deleted                // an operator or the partner has deleted the lease, or the server has written a release as a deletion
+	Released               // the client has released or declined the lease, or the server has deleted it and then given the address to another client
 )
 
 // Fact is the newest state that one server has reported of one client at one port.
@@ -77,50 +88,55 @@ type Fact struct {
 	Lease
 	Server   *Server
 	ClientID []byte // only in DHCPv4; it distinguishes clients with the same hardware address
-	Port     []byte // the relay chain, or option 82
-	HasPort  bool   // false: the server does not know the port
-	At       Time   // the time of the transaction, as first read. A later reading may use a wrong clock
-	Seen     Time   // when the cluster got the lease or its end
+	Port     []byte // identifies where the client is attached: the relay chain in DHCPv6, option 82 in DHCPv4
+	HasPort  bool   // whether the server knows the port
+	At       Time   // the time of the transaction according to its first report. A later report of the same transaction may use a wrong clock
+	Seen     Time   // when the cluster received the last report of the lease or of its end
 
-	Held    bool // the server's present copy. A fact that is neither held nor ended is missing if Unseen, and otherwise lost
-	Renewed bool // the server has since had a later lease of this client
-	Passed  bool // the server has since had a later lease of another client, or at another port
-	Unseen  bool // the lease left the server between two sessions of the agent, and nothing says that the data went back
+	// Held is true if the server has this lease at present. DESIGN.md has two names for a fact that is neither Held nor ended: "missing" if Unseen is true,
+	// and "lost" otherwise.
+	Held bool
+	// Renewed is true if the server has since had a later lease of this client.
+	Renewed bool
+	// Passed is true if the server has since had a later lease of another client, or of this client at another port.
+	Passed bool
+	// Unseen is true if the lease disappeared from the server between two sessions of the agent, and there is no sign that the server has lost data.
+	Unseen bool
 
 	End    End
-	EndAt  Time          // as the agent dates the end
-	Reason binding.State // the name of the end, for subscribers
+	EndAt  Time          // when the lease ended, according to the agent
+	Reason binding.State // the reason for the end, as subscribers see it
 
 	Origin
-	Replaced bool // a running resync has listed a later lease of this client, but not this lease
-	Shadowed bool // a running resync has listed another client's later end, and not this lease
+	Replaced bool // a resync in progress has listed a later lease of this client, but has not listed this lease
+	Shadowed bool // a resync in progress has listed a later end of another client's lease at this address, but has not listed this lease
 
 	Verdict
 	isRemoved bool
-	worth     uint8 // see Prune
+	worth     uint8 // Prune sets this to a worthOf constant, and removes the facts with the lowest value first
 }
 
-// Origin names the resync after which a lease was reported last.
+// Origin identifies the newest resync that the agent had begun when it last reported a lease.
 type Origin struct {
 	Generation      uint8
-	IsListed        bool   // whether Generation is valid. A fact keeps its generation only while a later resync must judge it
+	IsListed        bool   // whether Generation is valid. It stays valid only while a later resync must check whether the server still has the lease
 	Memory, Session uint32 // Memory changes when the server may have lost data, and Session when its agent restarts
 }
 
-// Verdict is what Derive has last found of a fact.
+// Verdict holds the results of the last call of Derive for one fact.
 type Verdict struct {
 	Use      Use
-	Settled  bool // the fact is gone, and no later news about servers can change that
-	IsAnswer bool // the address has this server's lease
-	IsClaim  bool // the lease in the table names this fact's server and generation
-	Withheld bool // DHCPv4: neither its address nor its client may get the answer "no lease"
+	Settled  bool // Use is Gone, and stays Gone whatever the cluster later learns about the state of the servers
+	IsAnswer bool // this fact is Answer.Owner
+	IsClaim  bool // the lease in the store's table refers to this fact's source and generation, as its owner or as a further claim
+	Withheld bool // DHCPv4 only: a query for this fact's address or client must not get the answer "no lease"
 	Conflict binding.ConflictKind
 	Since    Time // when the conflict began
 
-	IsNewConflict bool // the last Derive has found the conflict. This is not stored
+	IsNewConflict bool // whether Conflict began in the last call of Derive. Codec does not store this field
 }
 
-// Facts are those of one address, the oldest first.
+// Facts is the list of all facts of one address, the oldest first.
 type Facts []Fact
 
 // HasLease reports whether the server has reported the lease itself, and not only its end.
@@ -138,13 +154,13 @@ func (x *Fact) IsOfClient(y *Fact) bool {
 	return len(x.ClientID) == 0 || len(y.ClientID) == 0 || bytes.Equal(x.ClientID, y.ClientID)
 }
 
-// isLacking reports whether the server of x no longer holds the lease, for no known reason.
+// isLacking reports whether the lease x has disappeared from its server without a known end.
 func (x *Fact) isLacking() bool { return !x.Held && x.End == NoEnd }
 
 func (x *Fact) isAtPortOf(y *Fact) bool { return x.HasPort == y.HasPort && bytes.Equal(x.Port, y.Port) }
 
-// IsCopyOf reports whether two leases of one client come from the same transaction. The partner of a dhcpd gets no port, and may date its copy a
-// second early.
+// IsCopyOf reports whether two leases of one client come from the same transaction. Normally their stamps must be equal. But a lease without a port may be
+// one second older: a dhcpd sends no port to its partner, and the partner's copy may be dated one second early.
 func (x *Fact) IsCopyOf(y *Fact) bool {
 	later := x.stampAfter(y)
 	return later == 0 || (later == -1 && !x.HasPort) || (later == 1 && !y.HasPort)
@@ -163,7 +179,8 @@ func (all Facts) has(f func(*Fact) bool) bool {
 	return false
 }
 
-// Remove removes the facts for which f is true. It first calls f for all of them. Pointers into the facts are not valid afterwards.
+// Remove removes the facts for which f returns true. It calls f for all facts before it removes any, so f may read the other facts. Pointers to elements of
+// the list are not valid afterwards.
 func (all *Facts) Remove(f func(*Fact) bool) {
 	isAny := false
 	for i := range *all {

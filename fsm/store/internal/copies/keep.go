@@ -6,7 +6,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
-// The limits of one address.
+// Limits on the number and the size of the facts of one address.
 const (
 	mostGone  = 16
 	mostFacts = mostGone + 2*record.MaxAgents
@@ -14,9 +14,11 @@ const (
 	MostOctets = 56 << 10
 )
 
-// Prune removes the facts that no longer matter. It returns when the next fact can be removed, or record.Never. Call it after Derive, with Derive's
-// answer. The answer and the verdicts are out of date afterwards. If the address is full, Prune first removes facts that are gone. If it must remove
-// other facts too, it calls lose for each.
+// Prune removes the facts that are not needed any more. It returns the time at which the next fact can be removed, or record.Never. Call Prune after
+// Derive, and pass the result of Derive as the parameter a. That answer and the facts' verdicts are out of date afterwards.
+//
+// If the remaining facts exceed mostFacts or MostOctets, Prune removes more of them. It begins with the facts that are Gone and not Held. If it must remove
+// other facts too, it calls the function lose for each of those.
 func (all *Facts) Prune(a Answer, now Time, lose func(*Fact)) (next Time) {
 	next, gone := record.Never, 0
 	for i := len(*all) - 1; i >= 0; i-- { // the newest first
@@ -52,7 +54,7 @@ func (all *Facts) Prune(a Answer, now Time, lose func(*Fact)) (next Time) {
 	return next
 }
 
-// The order in which the facts of a full address are removed.
+// The values of Fact.worth. If an address has too many facts, Prune removes those with the lowest value first.
 const (
 	worthOfGone uint8 = iota
 	worthOfLease
@@ -60,7 +62,7 @@ const (
 	worthOfOwner
 )
 
-// fit reports whether the octets of the facts are within MostOctets.
+// fit reports whether the encoding of the facts has at most MostOctets octets.
 func (all Facts) fit() bool {
 	size := 0
 	for i := range all {
@@ -69,8 +71,8 @@ func (all Facts) fit() bool {
 	return size <= MostOctets || len(new(Codec).Append(nil, all)) <= MostOctets
 }
 
-// keptUntil returns until when x is needed. A lease that is gone still proves that a restored copy is old. So it is kept until it would have run
-// out, but at most for a day.
+// keptUntil returns the time until which the fact x must be kept. Even a lease that is Gone is useful: if a server is restored from a backup, the fact
+// shows that the restored copy is old. So such a lease is kept until it would have expired. If its server does not have it any more, the limit is one day.
 func (all Facts) keptUntil(x *Fact, now Time) Time {
 	isCovered := func(y *Fact) bool {
 		return y != x && y.Use == Gone && (y.Held || !y.Settled) && y.HasLease() && covers(x, y) && y.Expiry() > now
@@ -81,7 +83,7 @@ func (all Facts) keptUntil(x *Fact, now Time) Time {
 	case x.Use != Gone && x.Expiry() > now:
 		return x.Expiry()
 	case x.Use != Gone:
-		return record.Never // the next look decides
+		return record.Never // the lease has expired, but a server may have renewed it. The next look will show that
 	case x.Held:
 		return x.Expiry()
 	case all.has(isCovered), !x.HasLease() && !x.Server.allLookedSince(x.Seen):
@@ -92,27 +94,27 @@ func (all Facts) keptUntil(x *Fact, now Time) Time {
 	return min(x.Expiry(), x.Seen+record.KeepEarlyEndFor)
 }
 
-// IsHistory reports whether x is gone for good, and its server has since had a later lease. An end without a lease is never history, because it
-// still waits for looks.
+// IsHistory reports whether the lease x is permanently Gone, and its server has since had a later lease. The result is false for a fact that has only an
+// end and no lease, because such a fact is still waiting for the agents' looks.
 func (x *Fact) IsHistory() bool {
 	isOver := x.Passed || (x.Renewed && x.End != NoEnd)
 	return x.HasLease() && isOver && x.Use == Gone && !x.Held && (x.Settled || x.Renewed)
 }
 
-// Concern says why readers or the next look must find an address.
+// Concern classifies an address that has facts. The store uses the class to find the addresses that a reader needs, or that the next look may change.
 type Concern uint8
 
 // The values of Concern. An address has the first that applies.
 const (
-	Withheld    Concern = iota // DHCPv4 must not deny a lease
-	Conflicting                // operators are warned
-	Unsettled                  // a look may change the answer, or one server has deleted a lease that its partner holds
-	Differing                  // no look is awaited, but the servers have different versions of the lease
-	History                    // the facts only guard against old data. None of them is the answer
-	Concerns                   // how many values there are
+	Withheld    Concern = iota // a DHCPv4 query must not get the answer "no lease"
+	Conflicting                // a fact has a conflict, which is shown to operators
+	Unsettled                  // a look may change the answer, or one server has deleted a lease that its partner still has
+	Differing                  // the answer does not wait for a look, but the servers have different versions of the lease
+	History                    // the address has no lease. Its facts are kept only to recognize old data, as after a restore
+	Concerns                   // the number of the values above
 )
 
-// Concern returns the concern of the address, after Derive.
+// Concern returns the Concern of the address. Call Derive first.
 func (all Facts) Concern() Concern {
 	var owner *Fact
 	concern := History

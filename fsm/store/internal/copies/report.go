@@ -5,21 +5,22 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
-// Reporter is the session of an agent or a command that sends a report.
+// Reporter describes the sender of a report: one session of an agent or of a command.
 type Reporter struct {
 	Server *Server
 	Origin
-	IsListing bool // true: the session lists what the server has; false: it sends changes as they happen
+	IsListing bool // true if the report is part of a resync; false if the report is a change that has just happened
 }
 
-// Signs is what a reported lease says about the data of its server.
+// Signs holds the evidence that one reported lease gives on whether its server has lost data or was restored from a backup.
 type Signs struct {
-	Kept   bool // the server still has the client that it had
-	Older  bool // the server has an older lease than before
-	Undone bool // the server has a lease again after it has reported that lease's end
+	Kept   bool // the lease is of the same client as the server's previous copy
+	Older  bool // the lease is older than a lease that the server has reported before
+	Undone bool // the server has this lease again, although it has reported the end of the lease before
 }
 
-// own returns a server's present copy, and the latest lease that this server has had. The two differ if the server's data went back.
+// own returns two facts of the server s: the lease that s has at present, and the latest lease that s has ever had. The two differ if the server has
+// returned to older data, as after a restore. Each may be nil.
 func (all Facts) own(s *Server) (held, latest *Fact) {
 	for i := range all {
 		x := &all[i]
@@ -37,8 +38,8 @@ func (all Facts) own(s *Server) (held, latest *Fact) {
 	return held, latest
 }
 
-// find returns the fact of the server s with the client and port of r. A server whose data went back has two such facts. Then find prefers the fact
-// with the stamp of r, and else the newer fact.
+// find returns the fact of the server s that has the same client and port as r, or nil. A server that has returned to older data can have two such facts.
+// Then find prefers the fact with the stamp of r, and otherwise the newer fact.
 func (all Facts) find(s *Server, r *Fact) (found *Fact) {
 	for i := range all {
 		x := &all[i]
@@ -70,12 +71,13 @@ func (all Facts) InferStamp(r *Fact) {
 	}
 }
 
-// LacksAge reports whether a listed lease lies in the future of its agent's clock. The agent then sends no positive age, and the lease only looks new.
+// LacksAge reports whether a lease in an agent's resync came without a usable age. This happens if the lease's transaction lies in the future by the
+// agent's clock. The agent then sends an age of zero or less, so the lease looks new although it may be old.
 func (by *Reporter) LacksAge(lastTransaction, now Time) bool {
 	return by.IsListing && by.Server.Runs && lastTransaction >= now
 }
 
-// date returns the time of the reported transaction r.
+// date returns the value for Fact.At of the reported lease r. The parameter latest is the latest lease of the same server, or nil.
 func (by *Reporter) date(r, latest *Fact, now Time) Time {
 	ahead := Time(int32(r.Stamp-uint32(now/1000))) * 1000
 	switch {
@@ -89,15 +91,15 @@ func (by *Reporter) date(r, latest *Fact, now Time) Time {
 	return 0
 }
 
-// isLater reports whether r comes after the latest lease of its server. If not, the server's data went back, or the report is a repetition. The
-// argument same is the server's fact with the client and port of r, or nil.
+// isLater reports whether the reported lease r is later than the latest lease of its server. If it is not, the server has returned to older data, or the
+// report is a repetition. The parameter same is the result of Facts.find. The parameters held and latest are the results of Facts.own.
 func (by *Reporter) isLater(r, same, held, latest *Fact, ipv4 bool) bool {
 	renewsHeld := held != nil && held.IsOfClient(r) && held.isAtPortOf(r)
 	switch {
 	case latest == nil:
 		return true
 	case ipv4 && renewsHeld && same.Passed && latest.HasPort && same.IsOfClient(latest):
-		return false // a renewal by unicast repeats the port that the server has stored
+		return false // the client has not moved back to its old port: a renewal by unicast only repeats the port that the server has stored
 	case !by.Server.HasPartner && (!by.IsListing || (latest.Memory == by.Memory && !latest.isLacking())):
 		return true
 	case same != nil && same.Stamp == r.Stamp:
@@ -110,7 +112,7 @@ func (by *Reporter) isLater(r, same, held, latest *Fact, ipv4 bool) bool {
 	return r.stampAfter(latest) >= 0 || r.At > latest.At
 }
 
-// NoteLease records that a server has the lease r, which must have a stamp. It becomes the server's present copy.
+// NoteLease records that the reporter's server has the lease r. The lease becomes that server's present copy (Fact.Held). r must have a stamp.
 func (all *Facts) NoteLease(by *Reporter, r *Fact, ipv4 bool, now Time) (signs Signs) {
 	held, latest := all.own(by.Server)
 	r.Server, r.At = by.Server, by.date(r, latest, now)
@@ -138,7 +140,8 @@ func (all *Facts) NoteLease(by *Reporter, r *Fact, ipv4 bool, now Time) (signs S
 	case same != nil && (isLater || r.stampAfter(same) > 0):
 		same.renew(by, r, isLater)
 	default:
-		if same != nil { // the client may still use the newer version that its server has lost
+		if same != nil {
+			// The reported lease is older than the stored fact. Keep both, because the client may still use the newer version that the server has lost.
 			same.Held = false
 		}
 		*all = append(*all, *r)
@@ -149,7 +152,7 @@ func (all *Facts) NoteLease(by *Reporter, r *Fact, ipv4 bool, now Time) (signs S
 	return signs
 }
 
-// pass notes that the server of x has got the later lease r.
+// pass updates the marks and the end of the fact x, after the server of x has reported the later lease r.
 func (x *Fact) pass(r *Fact, now Time) {
 	switch {
 	case x.IsOfClient(r):
@@ -167,14 +170,16 @@ func (x *Fact) pass(r *Fact, now Time) {
 // repeat updates x from the report r. Both describe the same transaction.
 func (x *Fact) repeat(by *Reporter, r *Fact, isLater bool, now Time) {
 	hasSameLifetimes := r.Valid == x.Valid && r.Preferred == x.Preferred
-	runsLonger := r.LastTransaction > x.LastTransaction+2*record.AgeSlack && !by.LacksAge(r.LastTransaction, now) // the first reading was by a clock that was ahead
+	// If a repeated report gives a much later time, the first report used a clock that was ahead. Then the later time replaces the first one.
+	runsLonger := r.LastTransaction > x.LastTransaction+2*record.AgeSlack && !by.LacksAge(r.LastTransaction, now)
 	first := x.LastTransaction
 	if x.Lease, x.ClientID = r.Lease, r.ClientID; hasSameLifetimes && !runsLonger {
 		x.LastTransaction = first
 	}
 	x.Passed = x.Passed && !isLater
 	isHistory := by.IsListing && by.Server.Runs
-	mayHaveReturned := x.End == Released && !x.Passed && x.EndAt < x.At+1000 // released in the second of the stamp
+	// If the client released the lease within a second of getting it, the client may have got the lease again with the same stamp.
+	mayHaveReturned := x.End == Released && !x.Passed && x.EndAt < x.At+1000
 	if x.isInferred() || mayHaveReturned || (isLater && !isHistory) {
 		x.End = NoEnd
 	}
@@ -183,7 +188,8 @@ func (x *Fact) repeat(by *Reporter, r *Fact, isLater bool, now Time) {
 // renew updates x from the report r. Both have the same client and port, but r is another transaction.
 func (x *Fact) renew(by *Reporter, r *Fact, isLater bool) {
 	hasTrueStamp := distance(Time(r.Stamp)*1000, r.LastTransaction) < record.AgeSlack
-	if by.Server.HasPartner && (r.At < x.At || !hasTrueStamp) { // only a transaction that is surely newer shortens a lease
+	// In a pair, only a transaction that is certainly newer may shorten a lease. If r may be older than x, keep the later time and the later expiry.
+	if by.Server.HasPartner && (r.At < x.At || !hasTrueStamp) {
 		r.At, r.LastTransaction = max(r.At, x.At), max(r.LastTransaction, x.LastTransaction)
 		if r.Expiry() < x.Expiry() && x.Valid != binding.Infinity {
 			r.Valid = uint32((x.Expiry() - r.LastTransaction + 999) / 1000)
@@ -193,7 +199,7 @@ func (x *Fact) renew(by *Reporter, r *Fact, isLater bool) {
 	x.Passed, x.End = x.Passed && !isLater, NoEnd
 }
 
-// isInferred reports whether no server has reported the end of x.
+// isInferred reports whether the cluster has inferred the end of x, from a resync or an expiry. Otherwise a server has reported the end, if there is one.
 func (x *Fact) isInferred() bool { return x.Reason == binding.Swept || x.Reason == binding.Expired }
 
 func (x *Fact) end(how End, reason binding.State, at, now Time) {
@@ -203,9 +209,11 @@ func (x *Fact) end(how End, reason binding.State, at, now Time) {
 	x.Held, x.End, x.Reason, x.EndAt, x.Seen = false, how, reason, max(x.EndAt, at), now
 }
 
-// Leave notes that a server no longer holds the copy "held", although no end was reported. The parameter "by" is the resync that shows this.
-// Leave also ends the client's facts at that server, unless the server's memory has changed while its agent ran. In that case the copy is lost
-// but not ended, because the agent would have seen a release.
+// Leave records that a server does not have a lease any more, although no end was reported. The parameter held is that lease, and the parameter by
+// identifies the resync that shows the absence.
+//
+// Normally Leave also ends the facts of that client at that server. But if the server's Memory has changed within one session of its agent, Leave ends
+// nothing. The agent would have seen a release, so the server must have lost the lease.
 func (all Facts) Leave(held *Fact, by Origin, how End, reason binding.State, now Time) {
 	held.Held, held.Unseen = false, held.Session != by.Session
 	if held.Memory != by.Memory && !held.Unseen {
@@ -220,15 +228,16 @@ func (all Facts) Leave(held *Fact, by Origin, how End, reason binding.State, now
 	}
 }
 
-// EndReplaced ends a lease that its server lacks, because the client has got another lease. The end counts as an expiry, so a later report undoes
-// it.
+// EndReplaced ends the lease x, which its server does not have any more because the client has got another lease. The end is recorded as an expiry, so a
+// later report of x undoes the end.
 func (x *Fact) EndReplaced(now Time) {
 	if x.End < Deleted {
 		x.end(Deleted, binding.Expired, x.At, now)
 	}
 }
 
-// TakeBack undoes what Leave has assumed about x, if a later resync has shown that the server's data went back.
+// TakeBack clears the end and the Unseen mark of x, if a later resync has shown that the server has lost data. Leave had assumed that the client gave up
+// the lease between two sessions of the agent, but the server may simply have lost the lease.
 func (x *Fact) TakeBack() {
 	isOfFormerData := x.Memory != x.Server.Memory && x.At < x.Server.WentBack
 	if x.Unseen && x.End <= Overwritten && isOfFormerData {
@@ -236,8 +245,8 @@ func (x *Fact) TakeBack() {
 	}
 }
 
-// NoteEnd records that a server has ended a lease for the reason in r, at the time r.EndAt. r names the client. If r has no DUID, the end applies to
-// the server's present copy.
+// NoteEnd records that the reporter's server has ended a lease. The fact r gives the client, the reason (r.Reason) and the time (r.EndAt). If r has no
+// DUID, the end applies to the lease that the server has at present.
 func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 	held, _ := all.own(by.Server)
 	r.Server, r.End, r.Seen, r.Origin = by.Server, by.kindOf(r.Reason), now, Origin{Memory: by.Memory, Session: by.Session}
@@ -245,7 +254,9 @@ func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 		if held == nil {
 			return
 		}
-		if r.Reason == binding.Declined && held.mayBeAtPartner() && !held.WasTogether() { // the partner's client may have declined
+		// The pair had lost contact, so the decline may come from another client, which got the address from the partner. So mark this server's lease only
+		// as Overwritten, not as Released.
+		if r.Reason == binding.Declined && held.mayBeAtPartner() && !held.WasTogether() {
 			held.end(max(held.End, Overwritten), binding.Declined, held.At, now)
 			return
 		}
@@ -255,12 +266,15 @@ func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 	isOfHeld := held != nil && held.IsOfClient(r)
 	switch {
 	case held == nil || isOfHeld || !held.mayBeAtPartner():
-	case by.IsListing: // a listed end may be old
+	case by.IsListing:
+		// An end in a resync may be old, so it does not end the other client's lease at once. That lease is only marked, if the end is clearly later.
 		held.Shadowed = held.Shadowed || r.EndAt-record.AgeSlack > held.At
 	default:
 		held.end(max(held.End, Overwritten), binding.Reassigned, held.At, now)
 	}
-	if by.IsListing && by.Server.Runs { // Kea does not write when a lease has ended, and its agent then guesses late
+	// Move the time of an end in a resync back by some seconds. Kea does not write when a lease has ended, and the agent's estimate is later than the
+	// transaction.
+	if by.IsListing && by.Server.Runs {
 		r.EndAt -= record.AgeSlack - record.HalfSecond
 	}
 	followsCopy := isOfHeld && (held.Memory == by.Memory || !by.IsListing)
@@ -275,7 +289,8 @@ func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 		if !followsCopy && !isNamed && x.At > reported+rounding {
 			continue
 		}
-		if missed := Time(r.stampAfter(x)) * 1000; r.Stamp != 0 && missed > 0 && !x.Renewed { // a renewal that its agent has not seen
+		// If the end has a later stamp than the lease x, the agent has missed a renewal. Advance x to that renewal.
+		if missed := Time(r.stampAfter(x)) * 1000; r.Stamp != 0 && missed > 0 && !x.Renewed {
 			x.Stamp, x.At = r.Stamp, min(x.At+missed, max(x.At, reported))
 		}
 		if x.Held || x.End < r.End || x.isInferred() {
@@ -290,7 +305,8 @@ func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 	}
 }
 
-// kindOf returns what a reported end says about the client. A deletion by a program that is no agent applies to all servers, like a release.
+// kindOf converts the reason of a reported end to an End. A deletion is treated as Released if the reporter is not an agent, because such a deletion is
+// meant for all servers.
 func (by *Reporter) kindOf(reason binding.State) End {
 	if reason == binding.Expired || (reason == binding.Deleted && by.Server.Runs) {
 		return Deleted

@@ -11,7 +11,7 @@ type Use uint8
 // The values of Use. The Use of a client is the highest Use among its facts.
 const (
 	Gone   Use = iota
-	RanOut     // expired, and no server can have renewed the lease. It can be the answer only until the store ends it
+	RanOut     // the lease has expired, and no server can have renewed it. It can still be the answer until the store ends it
 	Maybe
 	InUse
 )
@@ -52,7 +52,8 @@ func (all Facts) useOf(x *Fact, now Time) (use Use, isSettled bool) {
 	return use, false
 }
 
-// covers reports whether y has an end that covers the lease x. An end applies to a client, so it also covers renewals that the agent never saw.
+// covers reports whether the fact y has an end that also applies to the lease x. An end applies to a client, not to one transaction. So it also applies to
+// earlier renewals of that client which the agent of y never saw.
 func covers(y, x *Fact) bool {
 	switch {
 	case y.End == NoEnd:
@@ -65,13 +66,15 @@ func covers(y, x *Fact) bool {
 		return x.At <= y.EndAt || (y.Stamp != 0 && x.Stamp == y.Stamp)
 	case x.IsCopyOf(y):
 		return true
-	case x.Server.Source != y.Server.Source || x.stampAfter(y) < 0: // two sources make their stamps by different clocks
+	case x.Server.Source != y.Server.Source || x.stampAfter(y) < 0:
+		// The stamp of x is older, or the stamps cannot be compared because two sources use different clocks. So only the times decide.
 		return x.At <= y.EndAt
 	}
 	return x.At < y.EndAt-rounding && Time(x.stampAfter(y))*1000 < y.EndAt-y.At-rounding
 }
 
-// needsNoPartner reports whether the end y needs no partner to confirm it (row 2).
+// needsNoPartner reports whether the end y is enough to make the lease x Gone, without a confirmation by a partner server. This is row 2 of the table "Who
+// may use the address" in DESIGN.md.
 func needsNoPartner(y, x *Fact) bool {
 	s := y.Server
 	switch {
@@ -85,57 +88,60 @@ func needsNoPartner(y, x *Fact) bool {
 	return outdates(y, x) || (shareDatabase(y, x) && !y.isInferred())
 }
 
-// isOwnDecline reports whether y is a decline, and surely comes from the client of y. That is so if the partner has had the same client: then the
-// partner has given the address to no other client.
+// isOwnDecline reports whether y is a decline that was certainly sent by the client of y. A decline that names no client may instead come from another
+// client, which got the address from the partner server. That is ruled out if the partner has had a lease of the client of y too.
 func (all Facts) isOwnDecline(y *Fact) bool {
 	return y.Reason == binding.Declined && all.has(func(z *Fact) bool { return z.Server != y.Server && z.HasLease() && z.IsOfClient(y) })
 }
 
-// shareDatabase reports whether two agents have read y and x in one database.
+// shareDatabase reports whether y and x come from two different agents that have read the same lease database.
 func shareDatabase(y, x *Fact) bool {
 	return y.Server != x.Server && y.Server.Database != 0 && y.Server.Database == x.Server.Database && y.Memory == x.Memory
 }
 
-// outdates reports whether the end y comes from another server, and the server of x cannot confirm its own copy. A server cannot confirm a copy if
-// it is in maintenance, has no agent, or lacks the copy.
+// outdates reports whether the end y, reported by another server, shows that the copy x is out of date. This requires that the server of x cannot confirm
+// its copy: that server is in maintenance, has no running agent, or does not have the copy any more.
 func outdates(y, x *Fact) bool {
 	switch {
 	case y.Server == x.Server:
 		return false
 	case x.Server.Maintenance != 0:
 		return y.Seen >= x.Server.Maintenance
-	case !x.Server.Runs: // as after a migration
+	case !x.Server.Runs: // for example, the old server after a migration
 		isReported := y.End >= Deleted && y.Server.Runs && !y.isInferred()
 		return isReported || !x.Held
 	}
 	return !x.Held && x.Unseen
 }
 
-// hasOvertaken reports whether a working pair has given the address to the client of y, and the agent of the copy x has not looked since.
+// hasOvertaken reports whether the lease y has probably replaced the copy x already. That is the case if the partner of the server of x has later given the
+// address to another client, while the pair was in contact. The result becomes false once the agent of x has looked after the transaction y.
 func hasOvertaken(y, x *Fact) bool {
 	isPartner := y.Server != x.Server && y.Server.Source == x.Server.Source && x.Server.counts()
 	isLater := y.HasLease() && y.stampAfter(x) > 0 && y.At > x.Server.Looked
 	return x.Held && isPartner && isLater && x.WasTogether() && !y.IsOfClient(x)
 }
 
-// WasTogether reports whether no agent has seen the pair apart since the transaction x.
+// WasTogether reports whether the servers of the pair have stayed in contact since the transaction x, as far as the agents have seen.
 func (x *Fact) WasTogether() bool { return x.Server.Apart <= x.At }
 
-// mayBeAtPartner reports whether a partner may hold another lease of the address, and may overwrite x with that lease.
+// mayBeAtPartner reports whether the server of x may have a partner with another lease of the address. Such a partner may overwrite x with its own lease.
 func (x *Fact) mayBeAtPartner() bool {
-	wasInDoubt := !x.Server.Runs && x.Use == Maybe // before its agent was renamed or retired
+	// If the agent of x was renamed or retired, HasPartner is not set. But a Use of Maybe from the time before shows that there may be a partner.
+	wasInDoubt := !x.Server.Runs && x.Use == Maybe
 	return x.Server.HasPartner || wasInDoubt || (x.Server.IsOnlyWitness && !x.WasTogether())
 }
 
-// wasAlone reports whether the server has granted and ended the lease x without contact to its partner. The server must also have stayed without
-// contact for the time "further" after the end.
+// wasAlone reports whether the server of x has both granted and ended the lease x while it had no contact with its partner. The parameter further is a
+// duration: the server must also have stayed without contact for that long after the end.
 func (x *Fact) wasAlone(further Time) bool {
 	s := x.Server
 	return x.HasLease() && s.AloneFrom != 0 && s.AloneFrom < x.At && x.Seen+further < s.AloneTo
 }
 
-// isConfirmed reports whether the end y of the lease x is confirmed (row 4). Either a second server has ended x too, or an agent has only missed the
-// release.
+// isConfirmed reports whether the end y of the lease x is certain. That is the case if a second server has ended x too. It is also the case if another
+// client got the address between two sessions of the agent, while the pair was in contact: then the agent has only missed the release. This is row 4 of the
+// table "Who may use the address" in DESIGN.md.
 func (all Facts) isConfirmed(y, x *Fact) bool {
 	if y.End == Overwritten && y.Unseen && x.WasTogether() {
 		return true
@@ -143,15 +149,20 @@ func (all Facts) isConfirmed(y, x *Fact) bool {
 	return all.has(func(z *Fact) bool { return z.Server != y.Server && covers(z, x) })
 }
 
-// isTrueDeletion reports whether the deletion y was meant for the client of x, and no partner has that client's lease (row 5). A deletion can hit
-// the wrong client: Kea passes a release on, and the partner then deletes any lease that it has at the address.
+// isTrueDeletion reports whether the deletion y was meant for the client of x, and no partner has that client's lease. A deletion can remove the wrong
+// client's lease: Kea forwards a release to its partner, and the partner then deletes whichever lease it has at the address. This is row 5 of the table
+// "Who may use the address" in DESIGN.md.
 func (all Facts) isTrueDeletion(y, x *Fact, now Time) bool {
-	isRival := func(z *Fact) bool { // a client of that time, whom the server of y has never had
+	// A rival is a client that had a lease of the address at about the same time, and that the server of y has never had. The deletion may have been meant
+	// for the rival.
+	isRival := func(z *Fact) bool {
 		overlaps := z.HasLease() && z.Expiry() > now && z.At < y.Seen && (z.End == NoEnd || z.Held || z.Seen > x.At)
 		return overlaps && !all.has(func(w *Fact) bool { return w.Server == y.Server && w.IsOfClient(z) })
 	}
 	if y.End < Deleted || (!y.wasAlone(0) && y.Server.PartnersLooked <= y.Seen) {
 		return false
 	}
-	return y.wasAlone(record.AgeSlack) || !all.has(isRival) // an agent learns late that the pair has healed
+	// If there is a rival, the server must have stayed without contact for some seconds after the deletion, because an agent notices a restored contact
+	// only with a delay.
+	return y.wasAlone(record.AgeSlack) || !all.has(isRival)
 }
