@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// convertIfOld converts a data directory from below fsm.FloorLevel, if the node is its cluster's only member. In a larger cluster a node refuses
-// such data, because each member would reach a different state: see fsm.ErrOld.
+// convertIfOld converts a data directory whose format level is below fsm.FloorLevel. It does so only if the node is its cluster's only member. In a larger
+// cluster it returns an error, because each member would reach a different state by its own conversion: see fsm.ErrOld.
 func convertIfOld(cfg Config, log *slog.Logger) error {
 	plan, err := storage.ReadRecoveryPlan(cfg.DataDir)
 	if err != nil {
@@ -23,12 +23,12 @@ func convertIfOld(cfg Config, log *slog.Logger) error {
 			return err
 		}
 	} else if !plan.IsConversion() {
-		return nil // an operator must finish it
+		return nil // an operator has begun this recovery, and must finish it
 	}
 	log.Warn("converting the data of an older release", "data_dir", cfg.DataDir)
 	began := time.Now()
 	r := Recovery{DataDir: cfg.DataDir, Name: cfg.Name, RaftAddress: cfg.RaftAddress, GRPCAddress: cfg.GRPCAddress, keepsID: true}
-	done, err := Recover(context.Background(), r, log) // it asks no other node, so it waits for nothing
+	done, err := Recover(context.Background(), r, log) // Recover needs no timeout here, because it calls no other node.
 	if err != nil {
 		return fmt.Errorf("convert the data of an older release: %w", err)
 	}
@@ -37,11 +37,12 @@ func convertIfOld(cfg Config, log *slog.Logger) error {
 	return nil
 }
 
-// checkFormat reports whether a data directory needs a conversion. The error says why this node must not do it. Nothing is written.
+// checkFormat reports whether a data directory needs a conversion. If this node must not convert the directory, the error says why. checkFormat writes
+// nothing.
 func checkFormat(dir string, log *slog.Logger) (isOld bool, err error) {
 	old := storage.CheckFormat(dir)
 	if !errors.Is(old, fsm.ErrOld) {
-		return false, nil // the start will report any damage, and its cure
+		return false, nil // if the data is damaged, the node reports that later in its start, with the cure
 	}
 	id, st, err := storage.OpenReadOnly(dir, log)
 	if err != nil {

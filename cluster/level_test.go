@@ -22,7 +22,7 @@ import (
 // older is the state machine of the previous release.
 type older struct{ *fsm.FSM }
 
-// MaxLevel is the highest format level that it reads.
+// MaxLevel returns the highest format level that the previous release can read.
 func (older) MaxLevel() uint32 { return fsm.FloorLevel }
 
 // ageing is a cluster whose nodes are of the older version if their number is in old when they start.
@@ -53,7 +53,8 @@ func newAgeing(t *testing.T, old ...int) *ageing {
 	return c
 }
 
-// requireFloor waits until the leader has had time to raise the level, and wants that it has not.
+// requireFloor checks that all running nodes stay at fsm.FloorLevel. It first gives the leader time to raise the level: it waits until the node with the
+// index "asks" has answered six more Describe calls.
 func (c *ageing) requireFloor(t *testing.T, asks int) {
 	t.Helper()
 	before := c.asked[asks].Load()
@@ -123,7 +124,8 @@ func TestLevelIsRaisedWhenEveryMemberReadsIt(t *testing.T) {
 	for _, m := range c.Members() {
 		c.Until("every node is at the highest level", func() bool { return m.FSM().Level() == fsm.MaxLevel })
 	}
-	for _, m := range c.Members() { // or the next release would refuse its data
+	// Each node must take a snapshot at the new level. Otherwise the next release would refuse the node's data.
+	for _, m := range c.Members() {
 		c.Until("every node has a snapshot of that level", func() bool { return snapshotLevel(t, m) == fsm.MaxLevel })
 	}
 	putLease(t, c.Cluster, 3, 20, 10)
@@ -138,13 +140,13 @@ func TestLevelIsRaisedWhenEveryMemberReadsIt(t *testing.T) {
 	c.requireOlderIsRefused(t)
 }
 
-// snapshotLevel returns the highest format level among a node's finished snapshots; 0 if it has none.
+// snapshotLevel returns the highest format level among a node's finished snapshots, or 0 if the node has no snapshot.
 func snapshotLevel(t *testing.T, m *clustertest.Member) (level uint32) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(m.Config().DataDir, "snapshots", "*[0-9]", "state.bin"))
 	errtest.Must(t, err)
 	for _, file := range files {
-		if b, err := os.ReadFile(file); err == nil { // else it has just been replaced
+		if b, err := os.ReadFile(file); err == nil { // an error means that a newer snapshot has just replaced this file
 			info, err := fsm.VerifySnapshot(bytes.NewReader(b))
 			errtest.Must(t, err)
 			level = max(level, info.Level)

@@ -41,8 +41,8 @@ type Deps struct {
 	Names     *dnscache.Cache   // resolves the members' host names; Node.Run refreshes it, and Peers should share it; nil: a new one
 	Wall      func() time.Time  // reads the wall clock; nil: time.Now
 	Host      *host.Host        // has the disk; nil: this machine
-	// Feeders reports whether an agent of the source is connected, and whether the source's agents have sent all changes that they know of. It
-	// is called only on the leader, with the result of Node.AwaitsAgents. If it is nil, the leader never waits for agents.
+	// Feeders reports whether an agent of the source is connected, and whether the source's agents have sent all changes that they know of. Only the
+	// leader calls Feeders, and passes the result of Node.AwaitsAgents as awaitsAgents. If Feeders is nil, the leader never waits for agents.
 	Feeders   func(source string, awaitsAgents bool) (connected, current bool)
 	Policy    func() string                       // returns the value for Description.Policy; nil: that field stays empty
 	Intercept func(raft.Transport) raft.Transport // wraps Raft's transport, so that tests can inject faults; may be nil
@@ -74,7 +74,8 @@ type StateMachine interface {
 	Ended() binding.Time
 	// Sources returns every source that has sent data.
 	Sources() []fsm.SourceState
-	// RaisedAt returns the index of a level entry that a snapshot should follow, or 0.
+	// RaisedAt returns the index of the newest log entry that has raised the format level of a working cluster. The node should take a snapshot after that
+	// entry. The result is 0 if this process has applied no such entry.
 	RaisedAt() uint64
 	// Level returns the format level that is active in the log.
 	Level() uint32
@@ -109,8 +110,8 @@ type Node struct {
 	gate      *serving.Gate
 }
 
-// Open checks the configuration, and reads or creates the node's identity. It converts the data of an older release, or refuses it
-// with an error that wraps fsm.ErrOld. It starts nothing: call Run next.
+// Open checks the configuration, and reads or creates the node's identity. If the data directory is too old to be read, Open converts it, or returns an
+// error that wraps fsm.ErrOld. Open starts nothing: call Run next.
 func Open(cfg Config, sm StateMachine, deps Deps) (*Node, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err

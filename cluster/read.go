@@ -79,8 +79,8 @@ func (n *Node) ExpectsLeases(v binding.View) bool {
 // error of the peer or of ctx.
 func (n *Node) ReadIndex(ctx context.Context) (ReadIndex, error) { return n.reads.ReadIndex(ctx) }
 
-// ServeReadIndex returns a log index that covers every entry committed before the call. It fails unless this node is the leader. Unless
-// by.Idle is set, the leader afterwards notifies the requesting node of each commit immediately.
+// ServeReadIndex returns a log index that covers every entry committed before the call. It fails unless this node is the leader. The parameter by
+// describes the requesting node. Unless by.Idle is set, the leader afterwards notifies that node of each commit immediately.
 //
 // If the requesting node and the leader together are a majority of the voters, the leader asks no other voter, and the result "proven" is
 // false. The index is then valid only if the requesting node is not in a newer term when the answer arrives. This check is as safe as a

@@ -269,7 +269,7 @@ type formerLeader struct {
 	over *atomic.Bool
 }
 
-// ReadIndex returns an index of the former term after that term has ended.
+// ReadIndex passes the call on. Once f.over is set, it lowers the term in the answer, as if the replaced leader had answered.
 func (f formerLeader) ReadIndex(ctx context.Context, addr, clusterID string, by cluster.Reader) (cluster.ReadIndex, bool, error) {
 	ri, proven, err := f.Peers.ReadIndex(ctx, addr, clusterID, by)
 	if f.over.Load() {

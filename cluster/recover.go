@@ -30,7 +30,7 @@ type Recovery struct {
 	Lost        []string // names or ids of all other members, including other survivors, which must join again with empty data directories
 	Peers       Peers    // used to check that the lost members do not answer; nil: no check
 
-	keepsID bool // only for the conversion of a cluster's only member
+	keepsID bool // whether the node keeps its id; set only when a cluster's only member converts its old data
 }
 
 // Recovered is the result of Recover.

@@ -34,8 +34,8 @@ func (r *rule) onlyNodes() bool { return len(r.roles) == 1 && r.roles[0] == mtls
 func methodRules() map[string]rule {
 	node, feeder := []mtls.Role{mtls.Node}, []mtls.Role{mtls.Feeder}
 	operator, looksOn := []mtls.Role{mtls.Operator}, []mtls.Role{mtls.Operator, mtls.Reader, mtls.Support, mtls.Node} // Node: root on a node's machine may use the node's certificate to look at the cluster
-	// A node may make these calls itself, because it could also claim to forward them. docs/security.md says what a node's key
-	// allows.
+	// The role Node may also make the calls that manage the cluster. Refusing them would not help, because a node could claim that it forwards an
+	// operator's call. docs/security.md says what a node's key allows.
 	manages := []mtls.Role{mtls.Operator, mtls.Node}
 	seesCustomers := []mtls.Role{mtls.Operator, mtls.Support}
 	everyRole := []mtls.Role{mtls.Node, mtls.Feeder, mtls.Operator, mtls.Reader, mtls.Support}

@@ -34,7 +34,7 @@ type pooled struct {
 	used uint64
 }
 
-// NewPool returns an empty pool whose connections use the credentials c and the additional dial options. If c is nil, they do not use TLS.
+// NewPool returns an empty pool whose connections use the credentials c and the additional dial options. If c is nil, the connections do not use TLS.
 func NewPool(c *mtls.Credentials, more ...grpc.DialOption) *Pool {
 	// Without fixed windows, gRPC pings the other node after each answer, to estimate the bandwidth.
 	options := append(DialOptions(), grpc.WithStaticStreamWindowSize(streamWindow), grpc.WithStaticConnWindowSize(connWindow))

@@ -27,8 +27,8 @@ func NewRecorder(initial []Versions) *Recorder {
 	return r
 }
 
-// Now returns the monotonic time since the recorder was created. Call Now just before an operation. The result is the start time
-// that Wrote, Lost and Saw take in their argument call.
+// Now returns the monotonic time since the recorder was created. Call Now just before an operation. Pass the result to Wrote, Lost or Saw as the
+// operation's start time (the parameter named "call").
 func (r *Recorder) Now() time.Duration { return time.Since(r.origin) }
 
 // Wrote records a batch that has just been acknowledged. The argument call is the time at which the client sent the batch.
