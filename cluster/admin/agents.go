@@ -22,7 +22,7 @@ type Reports interface {
 	Forgot(source, instance string)
 }
 
-// OldAgent is the version of an agent that is too old to report one.
+// OldAgent is shown as the version of an agent that is too old to report its version.
 const OldAgent = "<=0.8.0"
 
 // reportsTimeout limits the wait for the agents' reports from the leader. After that, sources are listed without reports.
@@ -42,7 +42,8 @@ func (s *Service) addAgents(ctx context.Context, forwarded bool, out *adminv1.So
 		reports, now := s.reports.Reports(), time.Now()
 		for i, r := range reports {
 			a := agent(r, now)
-			for k := max(i-store.MaxAgents, 0); k < min(i+store.MaxAgents, len(reports)); k++ { // they are sorted by source
+			// The reports are sorted by source, so the other agents of this source are near index i.
+			for k := max(i-store.MaxAgents, 0); k < min(i+store.MaxAgents, len(reports)); k++ {
 				if names := reports[i].SubnetsBeyond(&reports[k], now); len(names) > 0 {
 					a.Unshared = append(a.Unshared, &adminv1.UnsharedSubnets{Partner: reports[k].Report.GetInstance(), Names: names[:min(len(names), 5)], Count: uint32(len(names))})
 				}
@@ -119,7 +120,8 @@ func agent(r ingest.Report, now time.Time) *adminv1.Agent {
 		LagMs: x.GetLagMs(), ChangeAgeMs: x.ChangeAgeMs, ResyncAgeMs: x.ResyncAgeMs, RefusedChanges: x.GetRefusedChanges(),
 		RefusedRecords: x.GetRefusedRecords(), AgentSkewMs: skew, Trouble: x.GetTrouble(), UnchangedMs: x.UnchangedMs, ReadsChanges: x.GetReadsChanges(),
 		PairState: x.GetPairState(), Version: x.GetVersion()}
-	if x.Version == nil && x.Away != nil { // other programs seldom send that field
+	// A report with the field Away and without a version comes from an old agent. Other feeders seldom send Away.
+	if x.Version == nil && x.Away != nil {
 		out.Version = OldAgent
 	}
 	for _, p := range x.GetProblems() {

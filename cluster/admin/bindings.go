@@ -138,8 +138,8 @@ type lister struct {
 	view   *store.View
 	query  binding.Query
 	source string
-	relay  *RelayLeases // nil: no relay is named
-	chains bool         // whether bindings have their relay chains
+	relay  *RelayLeases // the leases of the relay that the request names; nil if it names no relay
+	chains bool         // whether the response includes the relay chain of each binding
 	octets int          // total size of the relay chains and options in the batch
 	now    binding.Time
 	stream grpc.ServerStreamingServer[adminv1.ListBindingsResponse]
@@ -150,7 +150,8 @@ type lister struct {
 	sendProgress
 }
 
-// selectRelay limits the list to the leases behind a relay, and confirms that to the caller.
+// selectRelay limits the list to the leases behind the named relay. It then sends a first response, which tells the client that this node has selected the
+// relay by name.
 func (l *lister) selectRelay(name string, find FindRelayLeases) (err error) {
 	if find == nil {
 		return status.Error(codes.Unimplemented, "this node knows no relays by name")
@@ -180,7 +181,8 @@ func (l *lister) list(r *adminv1.ListBindingsRequest, findRelay FindRelayLeases)
 	if !ok {
 		return fmt.Errorf("%w: ip_version %d, want 0, 4 or 6", cluster.ErrInvalid, r.GetIpVersion())
 	}
-	if l.relay != nil && query.By == binding.ByEverything { // nothing else narrows the walk
+	// If the relay is the only filter, read only the links on which the relay has leases.
+	if l.relay != nil && query.By == binding.ByEverything {
 		query.By, query.Links = binding.ByLinkAddress, l.relay.Links
 	}
 	l.query = query

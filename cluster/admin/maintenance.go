@@ -19,7 +19,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// selection checks a request, and returns it in the form that the log has.
+// selection checks a ForgetRequest, and converts it to the store.Forget that is written to the Raft log.
 func (s *Service) selection(r *adminv1.ForgetRequest) (store.Forget, error) {
 	v := s.node.StaleView()
 	defer v.Release()

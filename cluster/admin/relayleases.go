@@ -7,15 +7,15 @@ import (
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
-// RelayLeases are the leases behind a relay, in one view.
+// RelayLeases describes the leases that belong to one relay, in one view of the store.
 type RelayLeases struct {
 	Count uint64
-	Links []binding.LinkID // the links that have them, sorted
+	Links []binding.LinkID // the links that have at least one of these leases, sorted
 	// Has reports whether an entry on a link is one of these leases. Only one goroutine at a time may call it.
 	Has func(binding.LinkID, *binding.Entry) bool
 }
 
-// FindRelayLeases finds the leases behind the relay with a name. It reads all leases of the view.
+// FindRelayLeases finds the leases that belong to the relay with the given name. It reads all leases of the view.
 type FindRelayLeases func(ctx context.Context, view *store.View, name string) (*RelayLeases, error)
 
 // UseRelays lets ListBindings select a relay by its name. It must be called before the first gRPC call.

@@ -80,10 +80,10 @@ type Service struct {
 	peers   cluster.Peers
 	dialer  Dialer
 	log     *slog.Logger
-	hold    time.Duration // how long a call waits for a leader: leaderHold
-	stall   time.Duration // how long the client of a stream may read nothing: listStall
+	hold    time.Duration // how long a call waits for a leader; New sets it to leaderHold
+	stall   time.Duration // how long a stream waits for a client that reads nothing; New sets it to listStall
 
-	findRelay FindRelayLeases // nil: no relay has a name
+	findRelay FindRelayLeases // set by UseRelays; if nil, ListBindings cannot select a relay by name
 
 	led atomic.Pointer[time.Time] // when this node last began to lead; nil: not known
 }

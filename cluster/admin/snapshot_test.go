@@ -78,7 +78,7 @@ func requireSavedWithoutQuorum(t *testing.T, g *group) {
 func TestStalledReaderLosesItsSnapshot(t *testing.T) {
 	slowtest.Skip(t)
 	g := newGroup(t, 1)
-	fill(g, 200_000) // more than gRPC buffers
+	fill(g, 200_000) // the snapshot must be larger than gRPC's buffers
 	g.services[0].stall = time.Second
 	stream, err := g.at(0).SaveSnapshot(patient(t), &adminv1.SaveSnapshotRequest{Consistent: true})
 	errtest.Must(t, err)
