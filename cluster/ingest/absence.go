@@ -22,8 +22,9 @@ const NoAgent = "no-agent"
 // agentGrace is how long a source may have no agent before that is trouble: agents restart, and reconnect after a change of leaders.
 const agentGrace = 30 * time.Second
 
-// agentRestart replaces agentGrace for the problem listed in the reports, if this leader saw the agent disconnect. In that case a change of leaders
-// cannot be the cause. The time is longer than a restart by the agent's unit, and shorter than the watch of the source.
+// agentRestart is how long a source may have no agent before the reports list that as a problem. It applies only if this leader saw the agent disconnect.
+// Otherwise a change of leaders may be the cause, and agentGrace applies. The value is longer than systemd needs to restart an agent. It is shorter than
+// the time for which a source still counts as watched after its agent has stopped.
 const agentRestart = 3 * time.Second
 
 // absence records that a source has no connected agent.
@@ -69,14 +70,15 @@ func (s *Service) findAbsences() {
 	s.reports.miss(abandoned)
 }
 
-// silence says for how long no agent of a source has given a proof. All nodes have the proofs, so a new leader need not wait to learn that
-// agents are gone.
+// silence says for how long no agent of a source has proved that the cluster has all its server's leases. These proofs are replicated to all nodes. So a
+// new leader knows at once for how long the agents have been gone.
 type silence struct {
 	lasted      time.Duration
-	beganBefore bool // whether it began under another leader
+	beganBefore bool // whether the silence began before this node became the leader
 }
 
-// measureSilence returns the age of each source's newest proof. It leaves out the sources of agents that prove only from time to time.
+// measureSilence returns the age of each source's newest proof. It omits a source with an agent that polls its server, because such an agent gives proofs
+// only from time to time.
 func (s *Service) measureSilence() map[string]time.Duration {
 	v, ages := s.sessions.View(), map[string]time.Duration{}
 	defer v.Release()
@@ -105,8 +107,8 @@ func (r *reports) noteSilence(ages map[string]time.Duration, leads bool) {
 	}
 }
 
-// abandoned returns the sources that had agents and now have no connected agent. Each comes with the names of its agents. The result is nil if this
-// node does not lead.
+// abandoned returns the sources that need an agent, but have no connected agent. It maps each source to the names of the agents that have fed it. The
+// result is nil if this node is not the leader.
 func (s *Service) abandoned() map[string][]string {
 	if leader, known := forward.Leader(s.node); !known || leader != "" {
 		return nil
@@ -130,7 +132,7 @@ func (s *Service) abandoned() map[string][]string {
 	return out
 }
 
-// countsAgent reports whether a source has an agent that is not retired. An agent that is away or in maintenance counts too.
+// countsAgent reports whether a source has an agent that is not retired. This includes an agent that is disconnected or in maintenance.
 func (s *Service) countsAgent(source string) bool {
 	v := s.sessions.View()
 	defer v.Release()

@@ -96,7 +96,8 @@ func TestACommandsListWipesNoSourceOfAnAgent(t *testing.T) {
 		f := call(t, addr, "kea", ingestv1.CommandEpoch(runs<<16))
 		f.welcome()
 		f.batch(&ingestv1.Batch{Sequence: 1, Content: &ingestv1.Batch_ResyncBegin{ResyncBegin: begin}})
-		_ = f.Send(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Batch{Batch: resyncEnd(2)}}) // the session may have ended
+		// Send may fail, because the node may have ended the session already.
+		_ = f.Send(&ingestv1.FeedRequest{Request: &ingestv1.FeedRequest_Batch{Batch: resyncEnd(2)}})
 		return f
 	}
 	refused := func(when string) {
@@ -126,7 +127,7 @@ func TestACommandsListWipesNoSourceOfAnAgent(t *testing.T) {
 	refused("its server is in maintenance")
 
 	retire(t, n, "kea")
-	for range 2 { // a command does not count as an agent
+	for range 2 { // the second list must work too: the first command must not be mistaken for an agent
 		if list(&ingestv1.ResyncBegin{All: true}).acked(2); n.bindings() != 0 {
 			t.Errorf("%d bindings after an empty list for a retired source", n.bindings())
 		}
@@ -135,7 +136,7 @@ func TestACommandsListWipesNoSourceOfAnAgent(t *testing.T) {
 
 func TestNewLeaderKnowsOfAgentsThatWereGone(t *testing.T) {
 	for name, tc := range map[string]struct {
-		before, since time.Duration // the age of the newest proof, at the follower and at the new leader
+		before, since time.Duration // the age of the newest proof while the node is a follower (before), and when it has become the leader (since)
 		isListed      bool
 	}{
 		"it went with the leader":     {0, 8 * time.Second, false},

@@ -37,7 +37,7 @@ func (c *converter) end4(in *ingestv1.End4, held int64) (fsm.Change, *changeErro
 	start := len(c.octets)
 	c.octets = binding.AppendDUID4(c.octets, l.HardwareType, l.HardwareAddress, l.ClientID)
 	out.Binding = binding.Binding{Prefix: netip.PrefixFrom(l.Address, 32), DUID: c.octets[start:len(c.octets):len(c.octets)], Stamp: in.GetStamp()}
-	if len(l.ClientID) <= binding.MaxOption4 { // no stored lease has a longer one
+	if len(l.ClientID) <= binding.MaxOption4 { // a longer client-id is left out, because no stored lease can have it
 		out.ClientID = l.ClientID
 	}
 	out.Reason, bad = parseReason(in.GetReason())

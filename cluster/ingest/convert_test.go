@@ -161,7 +161,7 @@ func TestBatchSizeIsChecked(t *testing.T) {
 	}
 }
 
-// newMachine returns an empty state machine that has applied entry 1, which raises its level.
+// newMachine returns a state machine without leases. It has applied log entry 1, which raises the format level to fsm.MaxLevel.
 func newMachine(t *testing.T) *fsm.FSM {
 	f := fsm.New(fsm.Config{Halt: func(err error) { t.Fatalf("the entry cannot be applied: %v", err) }})
 	level := fsm.AppendLevel(nil, fsm.MaxLevel)

@@ -39,7 +39,7 @@ type converter struct {
 	packed  []byte // the same, packed
 	packer  *fsm.Packer
 
-	now   binding.Time // cluster time, if the batch follows a whole list of its server's leases; else 0
+	now   binding.Time // the cluster time, for boundAge; 0 until the feeder's newest resync has ended
 	level fsm.Switches
 
 	refused    uint64      // bindings of a virtual network in the batch, which may not be stored

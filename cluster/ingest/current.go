@@ -12,17 +12,16 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// After an outage the leader waits until the agents have reported which leases were renewed meanwhile (cluster.Deps.Feeders). An agent proves that
-// by a look. Some agents answer no Look. Such an agent counts as up to date when it has sent nothing for quietTime. It also does when its newest
-// change happened less than recentChange ago, because a busy server always has something to send.
+// After an outage, the leader waits until the agents have reported which leases were renewed during the outage (cluster.Deps.Feeders). An agent normally
+// proves this by answering a Look request. An agent that does not answer Look requests counts as up to date in two cases: it has sent nothing for
+// quietTime, or its newest change happened less than recentChange ago. The second case is for a busy server, which always has something to send.
 //
-// Some agents only send a full list of all leases from time to time. Such an agent may have waited for the cluster in the middle of a list.
-// What it had listed by then is old, and only its next list has the renewals. So a batch that the agent held for longer than heldLong
-// counts as old. The agent has reported everything when a full list that began later has ended, or after listPause, in which a new list
-// would have begun. The same holds for an agent whose first report says that it cannot read its server: clients may have renewed there.
+// Some agents only send a full list of all leases from time to time. The outage may have interrupted such an agent in the middle of a list. That list is
+// then old, and only the next list has the renewals. So a batch counts as old if it waited in the agent for longer than heldLong. After an old batch, the
+// agent is up to date when a list that began later has ended. It is also up to date after listPause, because a new list would have begun in that time. The
+// same rule applies to an agent whose first report says that it cannot read its server, because clients may have renewed at that server.
 //
-// A full list may never end, such as that of a Kea which started while its HA partner was away. So the leader waits for its end for at most
-// openLong.
+// A full list may never end, for example if Kea started while its HA partner was down. So the leader waits at most openLong for the end of a list.
 const (
 	quietTime    = 2 * time.Second
 	recentChange = 10 * time.Second
@@ -161,9 +160,9 @@ func (s *localSessions) has(source string) bool {
 	return len(s.all[source]) > 0
 }
 
-// Feeders implements cluster.Deps.Feeders on the leader. The result "connected" is true if an agent of the source has a session. The result
-// "current" is true if, in addition, all connected agents have sent all changes that they know of. The agent of a server in maintenance does not
-// count. An agent that cannot read its server counts only if awaitsAgents is true.
+// Feeders implements cluster.Deps.Feeders on the leader. The result "connected" is true if an agent of the source has a session. The result "current" is
+// true if, in addition, all connected agents have sent all changes that they know of. Feeders ignores the agent of a server in maintenance. An agent that
+// cannot read its server keeps "current" false only while awaitsAgents is true.
 //
 // awaitsAgents says that the leader still waits for agents to connect, after an outage. Then "current" is false until all known agents of
 // the source have a session. The reason is that only one DHCP server of a pair may know of a renewal.

@@ -7,8 +7,8 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// Where there is no proof by a look, the leader estimates whether a feeder is up to date: it has a session, has completed a resync, and keeps
-// up with its server. The estimate serves feeders that answer no Look.
+// Some feeders do not answer Look requests, so they cannot prove that they are up to date. For these feeders the leader estimates. A feeder counts as up
+// to date if it has a session, has completed a resync, and keeps up with its server.
 const (
 	reportLasts = 3 * time.Second // an IPv4 agent reports every second; without that it may be frozen, or cut off
 	maxLag      = 2 * time.Second // an agent keeps up if its oldest unacknowledged change has waited at most this long

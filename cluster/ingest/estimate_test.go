@@ -61,7 +61,7 @@ func vacancy(t *testing.T, n *lone, s *Service) binding.Vacancy {
 	return verdict
 }
 
-// These feeders answer no Look, so the leader estimates.
+// The feeders in this test do not answer Look requests, so the leader must estimate whether they are up to date.
 func TestTheLeaderVouchesWhileAnAgentKeepsUp(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()

@@ -25,7 +25,7 @@ import (
 
 // follower is a node that does not lead, and knows what a test tells it.
 type follower struct {
-	Node    // a follower is asked nothing else
+	Node    // nil, because the tests call only the methods that follower defines
 	mu      sync.Mutex
 	leader  string
 	changed chan struct{}

@@ -42,7 +42,7 @@ type looks struct {
 
 	answeredAt  time.Time // when the newest answer came
 	provedAt    time.Time // when the newest answer with a proof came
-	unwrittenAt time.Time // of the newest look that found the lease file unwritten; zero after a later proof
+	unwrittenAt time.Time // when the newest look that found the lease file unwritten was sent; a later proof resets it to zero
 }
 
 // round is one Look and its answer.
@@ -123,7 +123,8 @@ func (l *localSession) takeLooked(in *ingestv1.Looked, sinceHello time.Duration)
 	switch age := time.Duration(min(in.GetAgeMs(), maxAge)) * time.Millisecond; {
 	case in.GetUnwritten():
 		k.unwrittenAt = r.sentAt
-	case in.AgeMs != nil && r.sentAt.Add(-age).After(k.unwrittenAt): // an older proof says nothing of the file
+	// Only a proof for a time after unwrittenAt shows that the server writes its lease file again.
+	case in.AgeMs != nil && r.sentAt.Add(-age).After(k.unwrittenAt):
 		k.unwrittenAt = time.Time{}
 	}
 	if age := in.GetAgeMs(); in.AgeMs != nil && age < uint64(r.clock) && !in.GetHolds() {

@@ -210,11 +210,12 @@ func (s *Service) requestResyncs(sessions []*localSession) {
 	}
 }
 
-// hasLeaseThatWinsNow reports whether an IPv6 lease of the agent has lost against its partner's, and would win now. Format level 14 keeps no
-// losers, so the agent must send the lease again. There are two cases:
+// hasLeaseThatWinsNow reports whether an IPv6 lease of this agent has lost a conflict against a lease of the partner server, but would win that conflict
+// now. The agent must then send the lease again, because format level 14 does not store losing leases. There are two cases:
 //
-//   - The loser is later, and nobody has renewed the winner. So the server was not restored: its clock was behind.
-//   - The winner of a split has left.
+//   - The losing lease has the later transaction time, and nobody has renewed the winning lease. This shows that the agent's server was
+//     not restored from old data. Its clock was only behind.
+//   - After a split of the pair, the winning lease has ended, and the losing lease is still active.
 func (l *localSession) hasLeaseThatWinsNow(v *store.View, conflicts []binding.Conflict) bool {
 	winsNow := func(c binding.Conflict) bool {
 		if !c.Key.Prefix.Addr().Is6() || c.Lost.Source != l.session.Source || c.Won.Source != c.Lost.Source || c.Lost.Agent != l.agent() {

@@ -117,7 +117,8 @@ func (r *reports) refuse(s *localSession, why string) {
 	r.end(s)
 }
 
-// problemsOf returns what is kept of the problems in a report. Another program may send only its trouble.
+// problemsOf returns the problems of a report, limited in number and length. A feeder that is not Leasehold's agent may set only the field Trouble.
+// problemsOf then makes one problem from that text.
 func problemsOf(r *ingestv1.Report) (out []*ingestv1.Problem) {
 	for _, p := range r.GetProblems()[:min(len(r.GetProblems()), ingestv1.MaxProblems)] {
 		out = append(out, &ingestv1.Problem{Code: clip(p.GetCode(), maxInstance), Text: clip(p.GetText(), maxTroubleText), Link: clip(p.GetLink(), maxLink)})
@@ -233,7 +234,7 @@ func (r *reports) list() []Report {
 // all agents of a source have disconnected (see FollowAgents), Reports adds a report for each missing agent. The result is sorted by source
 // and instance.
 func (s *Service) Reports() []Report {
-	s.findAbsences() // a new leader may be asked before FollowAgents comes to it
+	s.findAbsences() // on a new leader, FollowAgents may not have looked for absent agents yet
 	return s.reports.list()
 }
 

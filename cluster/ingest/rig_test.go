@@ -30,7 +30,7 @@ const patience = 60 * time.Second
 type gated struct {
 	*fsm.FSM
 	mu   sync.Mutex
-	open chan struct{} // closed while the gate is open
+	open chan struct{} // a closed channel means that the gate is open
 }
 
 func newGated(f *fsm.FSM) *gated {

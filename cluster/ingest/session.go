@@ -56,7 +56,7 @@ type localSession struct {
 
 	beganAlone bool // whether the source had no other feeder at the begin
 
-	serverIsDown atomic.Bool // by the newest report
+	serverIsDown atomic.Bool // whether the agent's newest report says that its DHCP server has stopped or cannot be read
 
 	again   atomic.Bool // whether the feeder must send a resync
 	ignored atomic.Bool // whether the store has ignored a resync of this session, because too many were open
@@ -291,7 +291,8 @@ func (l *localSession) entry(batch *ingestv1.RawBatch, sent time.Time) ([]byte, 
 func (l *localSession) begin(s fsm.Session, b *ingestv1.ResyncBegin) ([]byte, error) {
 	st := store.Statement{Agent: l.agent(), Memory: b.GetMemory(), Links: b.GetLinks(), All: b.GetAll(), Host: l.server.host,
 		IPv4: l.family == binding.IPv4, Copy: b.GetCopy()}
-	// A command's resync must not end the doubt about a source whose agent is connected but cannot keep up.
+	// A resync that is marked Once can end the doubt about a source. So a command's resync is not marked while an agent of the source is connected: that
+	// agent may be unable to keep up with its server, and the source must then stay in doubt.
 	st.Once = ingestv1.OfCommand(s.Epoch) && !l.service.local.hasAgent(s.Source)
 	return fsm.AppendStatementBegin(nil, s, st)
 }

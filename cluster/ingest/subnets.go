@@ -7,10 +7,11 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// subnetsGrace is how long the subnets of a pair may differ: an operator changes one server after the other.
+// subnetsGrace is how long the two servers of a pair may have different subnets before that is reported. An operator needs this time to change one server
+// after the other.
 const subnetsGrace = 30 * time.Second
 
-// maxSubnetName is the length of the longest range of IPv6 addresses, with some words.
+// maxSubnetName limits the length of a reported subnet's name. It leaves room for the longest range of IPv6 addresses and a few words.
 const maxSubnetName = 100
 
 // subnets is what an agent has last reported of its server's subnets.
@@ -19,7 +20,8 @@ type subnets struct {
 	changed time.Time
 }
 
-// takeSubnets moves the subnets out of a report. An agent sends them only when they change. They are too many to copy with each report.
+// takeSubnets returns the subnets of a report, and removes them from the report. They are stored separately for two reasons: an agent sends them only when
+// they change, and they are too many to copy with each report.
 func takeSubnets(r *ingestv1.Report, now time.Time) subnets {
 	names := r.GetSubnets().GetNames()
 	s := subnets{changed: now.Add(-time.Duration(min(r.GetSubnets().GetAgeMs(), uint64(subnetsGrace.Milliseconds()))) * time.Millisecond)}
@@ -31,8 +33,9 @@ func takeSubnets(r *ingestv1.Report, now time.Time) subnets {
 	return s
 }
 
-// SubnetsBeyond returns the subnets, subnet ids and pools that this agent's server has, and that its partner has lacked for some time. It returns
-// nil if the report "other" is not from the partner's agent.
+// SubnetsBeyond returns the subnets, subnet ids and pools that this agent's server has, but its partner server does not have. The parameter other is the
+// report of the partner's agent. The result is nil for the report of any other agent. It is also nil if the subnets of either server have changed within
+// subnetsGrace.
 func (r *Report) SubnetsBeyond(other *Report, now time.Time) (names []string) {
 	isKnown := func(x *Report) bool {
 		isWhole := !slices.ContainsFunc(x.Report.GetProblems(), func(p *ingestv1.Problem) bool { return p.GetCode() == ingestv1.ProblemSkipped })

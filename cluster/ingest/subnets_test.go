@@ -25,7 +25,7 @@ func TestSubnetsThatAPartnerLacks(t *testing.T) {
 	}
 	report("a", &ingestv1.Subnets{Names: []string{"subnet 1", "subnet 2"}})
 	report("b", &ingestv1.Subnets{Names: []string{"subnet 1"}, AgeMs: 3_600_000})
-	require() // the operator may be on the way to b
+	require() // no difference is reported yet, because the operator may be about to change server b too
 	now = now.Add(subnetsGrace)
 	report("a", nil)
 	require("subnet 2")

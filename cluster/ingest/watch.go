@@ -9,7 +9,7 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// heardWithin is how long after its last message an agent counts as working. It is asked for a look once a second.
+// heardWithin is how long after its last message an agent still counts as working. The leader sends each agent a Look request once a second.
 const heardWithin = 2 * time.Second
 
 // isServerDown reports whether an agent says that its DHCP server has stopped, or cannot be read.
@@ -17,7 +17,8 @@ func isServerDown(r *ingestv1.Report) bool {
 	return away(r) || slices.ContainsFunc(r.GetProblems(), func(p *ingestv1.Problem) bool { return p.GetCode() == ingestv1.ProblemUnreadable })
 }
 
-// describeWatch adds to the session's record whether its agent follows the server now, and whether that server writes its lease file.
+// describeWatch sets two fields of the session's record r. Watch says whether the agent follows its server's changes at present. Unwritten is set if that
+// server runs without writing its lease file.
 func (l *localSession) describeWatch(v *store.View, r *proof.Record) {
 	k := &l.looks
 	k.mu.Lock()
@@ -26,15 +27,16 @@ func (l *localSession) describeWatch(v *store.View, r *proof.Record) {
 	if unwritten {
 		r.Unwritten = l.session.Epoch
 	}
-	// An agent answers a look only when the cluster has acknowledged what it has found. Until then its batches show that it works.
+	// An agent answers a Look request only after the cluster has acknowledged the changes that the agent has found. So a recent batch also shows that the
+	// agent works.
 	lastBatch := time.Unix(0, l.progress.last.Load())
 	isHeard := min(time.Since(answeredAt), time.Since(lastBatch)) < heardWithin
 	isResyncing := !v.HasBegun(l.session.Source, l.session.Epoch) || v.Stating(l.session.Source, l.session.Epoch, openLong)
 	proves := isHeard && !provedAt.IsZero() && provedAt.Equal(answeredAt)
 	isAssumed := !k.takes && r.Complete != 0
 	switch isDown := l.serverIsDown.Load(); {
-	case isDown && r.Partner == proof.Apart: // its file is complete, but only its partner gives leases
-	case isDown && r.Polls: // it only repeats its last proof
+	case isDown && r.Partner == proof.Apart: // not watching: the stopped server's file is complete, but the partner gives leases that this agent does not see
+	case isDown && r.Polls: // not watching: an agent that polls a stopped server only repeats its last proof
 	case proves, isAssumed:
 		r.Watch = proof.Watching
 	case isHeard && !isDown && (isResyncing || answeredAt.IsZero()):
