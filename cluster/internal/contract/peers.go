@@ -63,7 +63,8 @@ type TermReport struct {
 	NodeID string
 	Term   uint64
 	Wall   time.Time
-	Clock  binding.Time // cluster time by the node's monotonic clock; 0 if the node was never up to date since it started
+	// Clock is the cluster time, as the node's monotonic clock has advanced it. It is 0 if the node has never been up to date since it started.
+	Clock binding.Time
 }
 
 // Description is the status that a node reports about itself.

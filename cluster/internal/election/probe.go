@@ -39,7 +39,7 @@ func (v *Voter) ProbeLeaders(ctx context.Context) {
 				}
 				continue
 			}
-			again = time.After(v.cfg.ProofInterval) // nothing signals a new vote
+			again = time.After(v.cfg.ProofInterval) // check again later, because nothing signals when this node becomes a voter
 		}
 		select {
 		case <-changed:

@@ -49,7 +49,7 @@ func newAfterOutage(sources ...string) *afterOutage {
 	return s
 }
 
-// recover begins a new history.
+// recover changes the state as a recovery of the cluster does: the history of changes begins again at the given time.
 func (s *afterOutage) recover(at binding.Time) {
 	s.store.BeginHistory(at)
 	s.ended = cmp.Or(s.ended, s.clock)
@@ -74,7 +74,7 @@ func leaderAt(s *afterOutage, now binding.Time, feeds func(source string) (conne
 	return n
 }
 
-// leaderAfterRecovery is the first leader of a state that was recovered two hours after the newest entry.
+// leaderAfterRecovery recovers the state s two hours after its newest log entry, and returns the first leader after that recovery.
 func leaderAfterRecovery(s *afterOutage, feeds func(source string) (connected, current bool)) *newLeader {
 	s.recover(s.clock.Add(2 * time.Hour))
 	return leaderAt(s, s.clock.Add(2*time.Hour), feeds)
@@ -186,7 +186,8 @@ func TestWaitForEachSourceSeparately(t *testing.T) {
 	}
 }
 
-// TestWaitIsLongIfLeasesRanOut: a lease counts only if its client may have renewed it unseen.
+// TestWaitIsLongIfLeasesRanOut checks when an expired lease makes the leader wait long for agents. It does so only if the client may have renewed the
+// lease without the cluster's knowledge.
 func TestWaitIsLongIfLeasesRanOut(t *testing.T) {
 	for _, tc := range []struct {
 		fed, ended, entry, now time.Duration // since the lease ran out: the source's newest batch, when a leader last ended leases, the newest entry, and when the next leader begins

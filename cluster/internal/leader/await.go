@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// subject is what a new leader waits for, before it ends leases and confirms reads. A term goes only forward through these:
+// subject is what a new leader waits for, before it ends leases and confirms reads. Within one term, the subject changes only along these arrows:
 //
 //	theClock ──► theList ────► nothing    after an outage
 //	theClock ──► theAgents ──► nothing    after a restore or a recovery

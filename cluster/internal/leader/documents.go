@@ -33,7 +33,8 @@ func (l *Leader) storeDocument(ctx context.Context, kind fsm.DocumentKind, autho
 	case <-ctx.Done():
 		return fsm.Document{}, fmt.Errorf("wait for another change: %w", context.Cause(ctx))
 	}
-	if err := l.leads(l.current.Load(), ready); err != nil { // a new cluster may not have reached the floor
+	// The leader must be at the stage "ready". Before that stage, the format level of a new cluster may be below fsm.FloorLevel.
+	if err := l.leads(l.current.Load(), ready); err != nil {
 		return fsm.Document{}, err
 	}
 	// A deposed leader must not answer "nothing to change" from an old copy. Only Raft is asked: reads may be held for agents.

@@ -78,7 +78,8 @@ func (t *term) run(ctx context.Context, duty func(context.Context)) {
 	if !t.createCluster(ctx) || !t.reachFloor(ctx) || !t.commitFirstEntry(ctx) {
 		return
 	}
-	if t.documents.Wait(ctx) != nil { // the leader judges callers by the newest revocations
+	// Wait until the newest documents are active, because the leader must check callers against the newest revocations.
+	if t.documents.Wait(ctx) != nil {
 		return
 	}
 	work.Go(func() { t.notifyCommits(ctx) })

@@ -17,8 +17,9 @@ import (
 	"github.com/leasehold/leasehold/cluster/transport"
 )
 
-// ServeReadIndex answers the request of the node by for a read index. This node must be the leader of that node's cluster. Unless by.Idle is
-// set, it afterwards notifies that node of each commit immediately. Errors: ErrNotLeader, ErrWrongCluster, ErrNotRunning, or the error of ctx.
+// ServeReadIndex answers a node's request for a read index. The parameter by describes the requesting node. This node must be the leader of the same
+// cluster. Unless by.Idle is set, the leader afterwards notifies the requesting node of each commit immediately. Errors: ErrNotLeader, ErrWrongCluster,
+// ErrNotRunning, or the error of ctx.
 //
 // If the requesting node and the leader together are a majority of the voters, the leader asks no other voter, and "confirmed" is
 // false. The index is then valid only if the requesting node is not in a newer term when the answer arrives. This check is as safe as a

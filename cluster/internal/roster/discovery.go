@@ -97,8 +97,9 @@ func (ro *Roster) unheard() (out []string) {
 	return out
 }
 
-// named returns the nodes in founded that are at the addresses in cluster.join. If only an unidentified node answers at these addresses, it returns
-// all nodes in founded. others reports whether cluster.join has an address of another node.
+// named selects from the list founded the nodes that were found at an address in cluster.join. A node may answer at such an address without being
+// identified, for example behind a load balancer. If that happens and no node was selected, named returns the whole list. The result "others" is true if
+// cluster.join has an address of a node other than this one.
 func (ro *Roster) named(founded []clustered) (named []clustered, others bool) {
 	at, hidden := map[string]bool{}, false
 	for _, seed := range ro.discovery.Seeds() {
@@ -114,7 +115,7 @@ func (ro *Roster) named(founded []clustered) (named []clustered, others bool) {
 	return named, others
 }
 
-// claiming returns the nodes whose cluster has a member at this node's address.
+// claiming selects from the list founded the nodes whose cluster already has a member with this node's Raft address.
 func (ro *Roster) claiming(ctx context.Context, founded []clustered) ([]clustered, error) {
 	claims, errs := map[string]bool{}, map[string]error{}
 	for _, s := range founded {

@@ -25,7 +25,7 @@ func (ro *Roster) OtherClusters() []OtherCluster {
 	if ro.discovery == nil || ro.replica.ClusterID() == "" {
 		return nil
 	}
-	for _, p := range ro.discovery.Foreign() { // by cluster, then by name
+	for _, p := range ro.discovery.Foreign() { // sorted by cluster id, then by name
 		if len(out) == 0 || out[len(out)-1].ID != p.ClusterID {
 			out = append(out, OtherCluster{ID: p.ClusterID})
 		}

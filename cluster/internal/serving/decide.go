@@ -47,7 +47,7 @@ type Facts struct {
 	KnowsLeader bool
 	Unclear     string // why it cannot decide which cluster to join
 
-	SnapshotRead, SnapshotSize int64 // octets of a snapshot that is on its way from the leader
+	SnapshotRead, SnapshotSize int64 // while the leader sends this node a snapshot: the octets received so far, and the total
 }
 
 // Answer is what a relay's query gets.

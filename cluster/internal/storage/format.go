@@ -14,8 +14,8 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// CheckFormat returns an error that wraps fsm.ErrOld if a node would have to read data from below fsm.FloorLevel. That is its newest
-// snapshot or, if it has none, the beginning of its log. It writes nothing.
+// CheckFormat returns an error that wraps fsm.ErrOld if a starting node would have to read data with a format level below fsm.FloorLevel. CheckFormat
+// examines the newest snapshot. If there is no snapshot, it examines the beginning of the log. It writes nothing.
 func CheckFormat(dir string) (err error) {
 	snapshots := &snapshotStore{dir: filepath.Join(dir, snapshotsDir)}
 	names, err := snapshots.names()
@@ -44,7 +44,7 @@ func CheckFormat(dir string) (err error) {
 	return err
 }
 
-// OpenReadOnly is OpenStopped for a caller that only reads the Stores. It changes no file.
+// OpenReadOnly is like OpenStopped, but changes no file. The caller may only read from the returned Storage.
 func OpenReadOnly(dir string, logger *slog.Logger) (Identity, *Storage, error) {
 	id, err := readIdentity(dir)
 	if err != nil {
@@ -61,9 +61,9 @@ func OpenReadOnly(dir string, logger *slog.Logger) (Identity, *Storage, error) {
 	return id, s, nil
 }
 
-// dropFirstEntry deletes entry 1 if a snapshot has replaced it. A leader then sends the snapshot to an empty node, in place of the whole log. That
-// matters because the log may begin with entries from below fsm.FloorLevel. Only an older release writes such entries, so one call at the start is
-// enough.
+// dropFirstEntry deletes log entry 1 if a snapshot includes that entry. Without entry 1, a leader must send an empty node the snapshot, and not the whole
+// log. This is needed because the log may begin with entries from below fsm.FloorLevel, which the empty node would refuse. Only an older release writes
+// such entries, so one call when the node starts is enough.
 func (s *Storage) dropFirstEntry() error {
 	first, err := s.bolt.FirstIndex()
 	if err != nil {

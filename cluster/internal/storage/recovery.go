@@ -75,7 +75,9 @@ func ReadRecoveryPlan(dir string) (*RecoveryPlan, error) {
 // BeginRecovery copies the node's files into a new folder, which it notes in the plan, and then saves the plan.
 func (s *Storage) BeginRecovery(p *RecoveryPlan) error {
 	p.Backup = filepath.Join(s.dir, "before-recovery-"+time.Now().UTC().Format("20060102T150405.000Z"))
-	draft := filepath.Join(s.dir, "before-recovery"+unfinished) // a node that is killed in each attempt must not fill its disk
+	// The unfinished copy has a fixed name, so each attempt replaces the previous one. Otherwise a node that is killed in each attempt would fill its
+	// disk.
+	draft := filepath.Join(s.dir, "before-recovery"+unfinished)
 	err := os.RemoveAll(draft)
 	if err == nil {
 		err = backup(s.dir, draft)

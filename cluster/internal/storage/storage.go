@@ -32,7 +32,8 @@ const (
 
 const (
 	retainSnapshots = 2
-	minSnapshotLog  = 48 << 20 // octets of log that are worth a snapshot, however small the state is: about two million changes
+	// minSnapshotLog is how many octets the log must grow by before a snapshot is worthwhile, even for a small state. This is about two million changes.
+	minSnapshotLog = 48 << 20
 )
 
 // Storage is an open data directory: what Raft keeps on disk.
@@ -92,7 +93,7 @@ func OpenStopped(dir string, logger *slog.Logger) (Identity, *Storage, error) {
 	return id, st, nil
 }
 
-// assemble makes the stores on top of the log's file. It reads nothing.
+// assemble creates Raft's log store, stable store and snapshot store for the open log file s.bolt. It reads nothing from the disk.
 func (s *Storage) assemble(o Options) error {
 	dir, logger := s.dir, o.Logger
 	disk := &disk{broken: o.Failed, host: o.Host, explain: func(err error) error {
@@ -144,7 +145,7 @@ func (s *Storage) open(o Options) error {
 	return s.beginReplay(newest.Index)
 }
 
-// SnapshotIndex returns the index of the newest snapshot's last entry; 0 if there is none.
+// SnapshotIndex returns the index of the last log entry in the newest snapshot, or 0 if there is no snapshot.
 func (s *Storage) SnapshotIndex() uint64 { return s.log.snapshotIndex() }
 
 // HasState reports whether the node has a Raft log or a snapshot of its own.
@@ -186,9 +187,11 @@ func (s *Storage) beginReplay(snapshot uint64) error {
 	return nil
 }
 
-// SnapshotDue reports whether the log has grown so much since the newest snapshot that it is time for another: by three times that
-// snapshot's size, within bounds. A change takes about 24 octets of log, and a lease 27 of a snapshot. So after a kill, a node replays up to
-// about three changes for each lease. More snapshots would shorten that, but cost memory, time and disk writes.
+// SnapshotDue reports whether it is time for another snapshot. That is the case when the log has grown by three times the size of the newest snapshot, and
+// by at least minSnapshotLog. A growth by the parameter most, in octets, is always enough.
+//
+// A change takes about 24 octets in the log, and a lease takes about 27 octets in a snapshot. So after a kill, a node replays up to about three changes
+// for each lease. More snapshots would shorten the replay, but cost memory, time and disk writes.
 func (s *Storage) SnapshotDue(most int64) (bool, error) {
 	grown := s.log.bytes.Load()
 	if s.snapshots.damaged.Load() {
