@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 )
 
-// arrivingSnapshot counts what Raft has read of a snapshot that the leader sends.
+// arrivingSnapshot wraps a snapshot that the leader sends, and counts the octets that Raft has read from it.
 type arrivingSnapshot struct {
 	data  io.Reader
 	size  int64
@@ -13,7 +13,8 @@ type arrivingSnapshot struct {
 	shown *atomic.Pointer[arrivingSnapshot]
 }
 
-// Read reads from the snapshot. Raft always reads to the end or to an error, also if it refuses the snapshot.
+// Read reads from the snapshot, and makes the progress visible to Transport.Arriving until the snapshot ends or a read fails. One of the two always
+// happens, because Raft reads on even if it refuses the snapshot.
 func (s *arrivingSnapshot) Read(b []byte) (int, error) {
 	s.shown.Store(s)
 	n, err := s.data.Read(b)
@@ -23,7 +24,8 @@ func (s *arrivingSnapshot) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Arriving returns how many octets of the leader's snapshot this node has got, and their total. Both are 0 if none is on its way.
+// Arriving returns the progress of a snapshot that the leader is sending to this node: the octets received so far, and the total size. Both results are 0
+// if no snapshot is being received.
 func (t *Transport) Arriving() (read, size int64) {
 	if s := t.arriving.Load(); s != nil {
 		return s.read.Load(), s.size

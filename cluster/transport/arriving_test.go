@@ -18,7 +18,7 @@ func TestProgressOfASnapshotEndsWithIt(t *testing.T) {
 			}
 		}
 		want(0, 0)
-		_, _ = s.Read(make([]byte, 5)) // want checks the result
+		_, _ = s.Read(make([]byte, 5)) // the next line checks how much was read
 		want(3, 10)
 		_, _ = io.Copy(io.Discard, s)
 		want(0, 0)

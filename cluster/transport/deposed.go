@@ -25,7 +25,8 @@ func (t *Transport) deposed(term uint64) bool {
 	return current != nil && (*current)() > term
 }
 
-// fromDeposed reports whether a message comes from a deposed leader that has entries of a later leader. Such a message would damage the log.
+// fromDeposed reports whether a message refers to log entries of a later term than the sender's own term. The sender is then a deposed leader that has
+// already received entries from a later leader. Accepting such a message would damage the log.
 func fromDeposed(req *raft.AppendEntriesRequest) bool {
 	n := len(req.Entries)
 	return req.PrevLogTerm > req.Term || n > 0 && req.Entries[n-1].Term > req.Term

@@ -43,8 +43,8 @@ type paced struct {
 	layer    *Layer
 	inbox    chan raft.RPC
 	arriving *atomic.Pointer[arrivingSnapshot]
-	known    uint64   // commit index of the last message without entries whose commit index was not lowered; only receive uses it
-	pulses   sync.Map // by raft.ServerID: the result of pulse
+	known    uint64   // the last result above 0 of the function complete for a received message; only the method receive uses this field
+	pulses   sync.Map // maps each raft.ServerID to the channel that the method pulse returns
 }
 
 // Pace returns the transport that the caller must give to Raft. This transport uses the callbacks in Pacing to slow Raft down while the
@@ -126,7 +126,8 @@ func (p *paced) admit(rpc *raft.RPC) bool {
 		snapshot := *rpc
 		p.layer.begin(func() { p.passSnapshot(snapshot, req.Size) })
 		return false
-	case *raft.TimeoutNowRequest: // Raft would stand for election without asking for pre-votes
+	// This request makes Raft stand for election without asking for pre-votes. So refuse it if this node must not become the leader.
+	case *raft.TimeoutNowRequest:
 		if !p.MayLead() {
 			rpc.Respond(&raft.TimeoutNowResponse{}, ErrRestoring)
 			return false

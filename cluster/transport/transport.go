@@ -37,8 +37,8 @@ type Transport struct {
 	reaches atomic.Pointer[func(index uint64) bool]
 	lines   sync.Map // by raft.ServerID: the *indexLine to each server that was asked
 
-	arriving  atomic.Pointer[arrivingSnapshot] // nil: none
-	handOvers sync.Map                         // by raft.ServerID: a *handOver
+	arriving  atomic.Pointer[arrivingSnapshot] // the snapshot that is being received from the leader, or nil
+	handOvers sync.Map                         // maps each raft.ServerID to its *handOver
 }
 
 var (
