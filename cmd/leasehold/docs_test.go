@@ -31,7 +31,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/udp"
 )
 
-// TestPolicyPage: what docs/policy.md shows can be used, and no field of a stanza is left out.
+// TestPolicyPage checks that the example in docs/policy.md is a valid policy, and that the page mentions every field of a stanza.
 func TestPolicyPage(t *testing.T) {
 	blocks := clitest.CodeBlocks(t, "policy.md", "yaml")
 	if len(blocks) != 1 {
@@ -52,14 +52,15 @@ func TestPolicyPage(t *testing.T) {
 	}
 }
 
-// TestConfigurationByHand: the node that docs/automation.md writes by hand has nothing wrong with it.
+// TestConfigurationByHand checks that the node configuration in docs/automation.md causes no error and no warning.
 func TestConfigurationByHand(t *testing.T) {
 	blocks := clitest.CodeBlocks(t, "automation.md", "yaml")
 	if len(blocks) != 2 { // the second is client.yaml
 		t.Fatalf("docs/automation.md has %d pieces of configuration, want 2", len(blocks))
 	}
 	dir := t.TempDir()
-	for line := range strings.Lines(clitest.CodeBlocks(t, "automation.md", "sh")[0]) { // the certificates and keys that it names
+	// Run the page's commands. They create the certificates and keys that the configuration names.
+	for line := range strings.Lines(clitest.CodeBlocks(t, "automation.md", "sh")[0]) {
 		args := strings.Fields(line)[1:]
 		args[len(args)-1] = filepath.Join(dir, args[len(args)-1]) // --dir
 		root := newRoot("test")

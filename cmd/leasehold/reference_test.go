@@ -171,7 +171,7 @@ func configurationPage(t *testing.T) string {
 	return b.String()
 }
 
-// metricsPage has the metrics that a node and an agent register.
+// metricsPage returns the text of the reference page that lists the metrics of a node, an agent and a router.
 func metricsPage(t *testing.T) string {
 	node, agent := allMetrics()
 	mtls.NewMetrics(agent) // only an agent with a certificate has them

@@ -29,7 +29,8 @@ import (
 
 var updateReleased = flag.Bool("update-released", false, "write testdata/released.txt for a new release")
 
-// TestReleasedIsStillThere: what operators and their programs use of the last release stays, whatever else is added.
+// TestReleasedIsStillThere checks that everything that operators and their programs can use in the last release still exists: commands, metrics,
+// configuration keys and so on. Additions are allowed.
 func TestReleasedIsStillThere(t *testing.T) {
 	root := newRoot("released")
 	root.InitDefaultCompletionCmd("released")

@@ -35,7 +35,7 @@ func storedData(t *testing.T) []string {
 	return data
 }
 
-// isBelowFloor reports whether the data of a release must be converted.
+// isBelowFloor reports whether the stored data of a release has a format level below fsm.FloorLevel, and so must be converted.
 func isBelowFloor(t *testing.T, dir string) bool {
 	t.Helper()
 	saved, err := os.ReadFile(filepath.Join(dir, "snapshot"))
@@ -43,8 +43,8 @@ func isBelowFloor(t *testing.T, dir string) bool {
 	return errors.Is(fsm.CheckSnapshotLevel(bytes.NewReader(saved)), fsm.ErrOld)
 }
 
-// TestReleasedLogIsReplayed: the log of the last release, applied to the older snapshot in its data directory, comes to exactly what the
-// release saved at the newer one.
+// TestReleasedLogIsReplayed uses a data directory of the last release, which has two snapshots. The test restores the older snapshot, and applies the log
+// up to the newer one. The result must be exactly the snapshot that the release saved at that point.
 func TestReleasedLogIsReplayed(t *testing.T) {
 	for _, dir := range storedData(t) {
 		if isBelowFloor(t, dir) {
@@ -126,7 +126,9 @@ func TestReleasedDataOpens(t *testing.T) {
 				if isConverted := from == "data" && isBelowFloor(t, dir); err != nil || isConverted != (len(copies) == 1) {
 					t.Errorf("copies of the old data: %q, %v", copies, err)
 				}
-				if from == "data" && len(copies) == 0 { // a restored or converted cluster has forgotten them, so that feeders begin anew
+				// Compare the sources only if the data was neither restored nor converted. A restore or a conversion makes the cluster forget the state of
+				// its sources, so that the feeders send all leases again.
+				if from == "data" && len(copies) == 0 {
 					var now struct{ Sources []json.RawMessage }
 					errtest.Must(t, json.Unmarshal([]byte(clitest.JSONLines(t, n, "sources")[0]), &now))
 					requireMembers(t, filepath.Join(dir, "sources.json"), now.Sources...)

@@ -16,7 +16,8 @@ import (
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
-// TestReleasedDataSurvivesKills kills a node that converts its data: before its first call of a kind, before its second one, and so on.
+// TestReleasedDataSurvivesKills kills a node while the node converts its data. For each of several system calls, the test kills the node at the first
+// call, then in a new run at the second call, and so on.
 func TestReleasedDataSurvivesKills(t *testing.T) {
 	if _, err := exec.LookPath("strace"); err != nil || !slowtest.Whole() {
 		t.Skip("needs strace and LEASEHOLD_WHOLE: make verify runs it")
@@ -36,7 +37,8 @@ func TestReleasedDataSurvivesKills(t *testing.T) {
 	}
 }
 
-// killConversion reports whether the node was killed before it had converted its data. Its next start must have all leases.
+// killConversion starts a node with old data, and kills it when it makes the given system call for the nth time. It then starts the node again, and checks
+// that the node has all leases. It reports whether the kill came before the end of the conversion.
 func killConversion(t *testing.T, call string, nth int) (isKilled bool) {
 	const dir = "testdata/stored/d53de8c6"
 	killer := filepath.Join(t.TempDir(), "killer")

@@ -136,7 +136,7 @@ func mayExist(path string) bool {
 func checkLinks(c config.Source) (key string, warnings []error, err error) {
 	switch {
 	case c.Kea != nil && mayExist(c.Kea.Config) && c.Kea.Control.URL == "": // with a control URL, the agent asks Kea for the links
-		links, _, err := kea.ReadConfig(c.Kea.Config) // checkKea has the warnings
+		links, _, err := kea.ReadConfig(c.Kea.Config) // the warnings are ignored here, because checkKea reports them
 		if err != nil && len(links) > 0 {
 			return "kea.config", []error{fmt.Errorf("%s: %w", kea.OnlyLinks, err)}, nil
 		}
@@ -151,9 +151,9 @@ func checkLinks(c config.Source) (key string, warnings []error, err error) {
 	return "", nil, nil
 }
 
-// checkKea checks the settings of a Kea server. warnings has what the agent would report about them. For a source with
-// push, err is kea.ErrNoUpdates if Kea is configured to send no lease updates. checkKea asks Kea only if Kea runs on this machine, because a
-// check of files must not wait for the network.
+// checkKea checks the settings of a Kea server, and returns the warnings that the agent would report about them. If the source uses push and Kea is
+// configured to send no lease updates, the error is kea.ErrNoUpdates. checkKea asks Kea only if Kea runs on this machine, because a check of files must
+// not wait for the network.
 func checkKea(ctx context.Context, c *config.Kea) (warnings []string, err error) {
 	if c == nil {
 		return nil, nil

@@ -59,7 +59,7 @@ func runFeeder(cmd *cobra.Command, cfg config.Feeder, from string, nodes *cli.No
 	defer signal.Stop(hangup)
 	log := daemon.NewLogger(cmd.ErrOrStderr(), cfg.Log, new(slog.LevelVar))
 	defer daemon.FlushLog(log)
-	defer daemon.SaveMemory(log, 8<<20)() // less than a node, because it shares the DHCP server's machine
+	defer daemon.SaveMemory(log, 8<<20)() // an agent gets less heap headroom than a node, because it shares the DHCP server's machine
 	for _, w := range warnings {
 		log.Warn("configuration", "from", from, "problem", w.String())
 	}

@@ -43,7 +43,7 @@ type FeederProcess struct {
 	cfg         config.Feeder
 	host        *host.Host
 	Log         *slog.Logger
-	Version     string // of the program
+	Version     string // the version of this program
 	Advice      string // the advice to log while no node accepts the feed; if empty, a default advice is used
 	Sources     []FeederSource
 	metrics     *feed.Metrics

@@ -52,7 +52,7 @@ type Gap struct {
 	From   int64  `json:"from"`
 	Until  int64  `json:"until"`
 	Reason string `json:"reason"`
-	Source string `json:"-"` // the only source whose leases may be missing; empty: any
+	Source string `json:"-"` // the only source whose leases may be missing; if empty, leases of any source may be missing
 }
 
 // FormatTime formats seconds since 1970 as RFC 3339 in UTC.

@@ -20,7 +20,8 @@ func (w *writer) setPools(pools *adminv1.Pools) {
 	for _, s := range pools.GetScopes() {
 		scopes = appendRanges(scopes, s.GetSource(), s.GetBounds())
 	}
-	if len(scopes) == 0 && len(pools.GetBounds()) > 0 { // without scopes, any source may have any address
+	// If the message has pools but no scopes, store one empty scope. It means that any source may have any address.
+	if len(scopes) == 0 && len(pools.GetBounds()) > 0 {
 		scopes = append(scopes, addressRange{})
 	}
 	for _, r := range w.keepRanges("scopes", "source", scopes, now) {

@@ -47,7 +47,8 @@ func (a *AdminCall) Flags(c *cobra.Command) {
 	c.Flags().DurationVar(&a.Timeout, "timeout", 10*time.Second, "give up after this long")
 }
 
-// ChangeFlags is Flags for a command that changes the policy or the revocations.
+// ChangeFlags adds the same flags as Flags, but with the default timeout config.ChangeTimeout. It is for commands that change the policy or the
+// revocations.
 func (a *AdminCall) ChangeFlags(c *cobra.Command) {
 	a.Flags(c)
 	a.Timeout, c.Flags().Lookup("timeout").DefValue = config.ChangeTimeout, config.ChangeTimeout.String()

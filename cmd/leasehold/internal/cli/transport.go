@@ -37,7 +37,7 @@ func RefusesCertificate(err error) bool {
 	return err != nil && strings.Contains(err.Error(), adviceCertificateRejected)
 }
 
-// CertificateHasEnded reports whether a call has failed because the command's certificate has ended.
+// CertificateHasEnded reports whether a call has failed because the command's own certificate has expired.
 func CertificateHasEnded(err error) bool {
 	return err != nil && strings.Contains(err.Error(), adviceOwnExpired)
 }

@@ -79,7 +79,8 @@ func TestBothRuns(t *testing.T) {
 
 var updatePages = flag.Bool("update-pages", false, "write docs/performance/figures.json into the pages and the drawings")
 
-// TestPageHasItsFigures: docs/performance.md and the README here show the figures that are committed, and the drawings are there.
+// TestPageHasItsFigures checks that the tables in docs/performance.md and in this package's README match the committed figures.json. It also checks that
+// the charts match these figures.
 func TestPageHasItsFigures(t *testing.T) {
 	const docs = "../../../../../docs"
 	rows, err := Read(filepath.Join(docs, "performance", "figures.json"))

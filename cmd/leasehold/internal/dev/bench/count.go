@@ -26,7 +26,8 @@ type countRun struct {
 	took    samples // ms of each count beside queries
 }
 
-// measureCount measures queries over UDP at a node that counts its leases for a command, and so does not rest. The reference is the same node without a count.
+// measureCount measures queries over UDP while the node counts its leases. A command waits for the count, so the node counts without pauses. The reference
+// measurement is the same node while it does not count.
 func (m *benchRun) measureCount() error {
 	if err := m.killNodes(); err != nil { // they count too
 		return err

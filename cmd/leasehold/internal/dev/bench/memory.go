@@ -28,8 +28,8 @@ func (m *benchRun) measureMemory() error {
 	return nil
 }
 
-// settledMemory returns the resident memory of the smallest and the largest node, in octets. Each is the lowest of several readings, because a
-// node needs more for a few seconds after a feed, while it counts its leases or writes a snapshot.
+// settledMemory returns the resident memory of the smallest and the largest node, in octets. Each result is the lowest of several readings. The reason is
+// that a node needs more memory for a few seconds after a feed, while it counts its leases or writes a snapshot.
 func (m *benchRun) settledMemory() (least, most int64, err error) {
 	const readings = 15
 	least, most = math.MaxInt64, math.MaxInt64
@@ -46,7 +46,8 @@ func (m *benchRun) settledMemory() (least, most int64, err error) {
 	return least, most, nil
 }
 
-// readMemories returns the lowest and the highest memoryNow or memoryPeak among the nodes, in octets.
+// readMemories reads one memory figure of each node, and returns the lowest and the highest value, in octets. The parameter field selects the figure:
+// memoryNow or memoryPeak.
 func (m *benchRun) readMemories(field string) (least, most int64, err error) {
 	for i, n := range m.cluster.Nodes {
 		octets, err := readMemory(n.PID, field)
