@@ -57,7 +57,7 @@ type Related struct {
 	Leases  []string `json:"leases"` // its prefixes and addresses in force
 	Reasons []string `json:"reasons"`
 
-	index int // of that client in the answer
+	index int // the position of the related client in the answer's list of clients
 }
 
 // ID returns the identifier of the client on its link: its DUID, or for IPv4 its hardware address or else its client-id.
@@ -100,7 +100,7 @@ type Lease struct {
 	Source    string `json:"source"`
 	Path      Path   `json:"path,omitempty"`    // set only if it differs from the client's path
 	Overdue   bool   `json:"overdue,omitempty"` // it has run out, and is kept because its source may have renewed it
-	Through   Path   `json:"-"`                 // its own path
+	Through   Path   `json:"-"`                 // the relays that this lease came through; unlike Path, it is also set if it equals the client's path
 }
 
 // End is a lease that has ended lately.

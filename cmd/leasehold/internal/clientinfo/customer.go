@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// Customer is the clients that a node has related to each other. The best match comes first.
+// Customer is a group of clients that seem to belong to the same customer, according to a node. The client that best matches the search is first.
 type Customer []Client
 
-// Customers groups the result of Present, in the order of the answer.
+// Customers groups the clients that Present has returned into customers. The customers keep the order of their first clients.
 func Customers(clients []Client) (out []Customer) {
 	grouped := make([]bool, len(clients))
 	for first := range clients {
@@ -48,8 +48,9 @@ func (c Customer) Leases() (list []string) {
 	return list
 }
 
-// Where returns the values of one part of the path, such as the port, for the leases in force. If there are several values, each is labelled with
-// its first lease. Ended leases are used only if the customer has no lease in force.
+// Where returns the distinct values that one field of the relay path has in the customer's leases in force. The function part selects the field, such as
+// the port. If there are several values, each is followed by the address or prefix of the first lease with that value. Ended leases are used only if the
+// customer has no lease in force.
 func (c Customer) Where(part func(Path) string) (values []string) {
 	var labelled []string
 	add := func(p Path, label string) {
@@ -72,7 +73,7 @@ func (c Customer) Where(part func(Path) string) (values []string) {
 	return values
 }
 
-// String is all clients of the customer as lines of text, for a terminal or a ticket.
+// String formats all clients of the customer as lines of text, for a terminal or a ticket.
 func (c Customer) String() string {
 	var blocks []string
 	for _, client := range c {

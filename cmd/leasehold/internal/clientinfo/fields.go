@@ -63,7 +63,7 @@ func ClaimantOf(c *adminv1.Claim) string {
 
 // AppendHostName appends the name in OPTION_CLIENT_FQDN (RFC 4704 4) with dots between its labels, and none at its end.
 func AppendHostName(dst, value []byte) []byte {
-	f, _ := dhcpv6.ParseClientFQDN(value) // an empty option has no name
+	f, _ := dhcpv6.ParseClientFQDN(value) // the error is ignored: an empty option gives an empty name
 	name := f.AppendName(dst)
 	return name[:len(dst)+len(bytes.TrimSuffix(name[len(dst):], []byte{'.'}))]
 }

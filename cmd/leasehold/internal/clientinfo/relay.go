@@ -96,13 +96,13 @@ func (p Path) Line() (interfaceID, remoteID string) {
 // RelayName returns the name of the router that has the client's route, or else its address.
 func (p Path) RelayName() string { return cmp.Or(p.Relay()) }
 
-// Port returns the first result of Line.
+// Port returns the interface-id or circuit-id that is nearest to the client.
 func (p Path) Port() string {
 	port, _ := p.Line()
 	return port
 }
 
-// RemoteID returns the second result of Line.
+// RemoteID returns the remote-id that is nearest to the client.
 func (p Path) RemoteID() string {
 	_, id := p.Line()
 	return id
@@ -110,7 +110,7 @@ func (p Path) RemoteID() string {
 
 // RelayNames knows the relays of a policy by their relay-ids and addresses. The zero value knows none.
 type RelayNames struct {
-	byID      map[string]string // by the result of Printable
+	byID      map[string]string // relay names by relay-id, as Printable formats it
 	byAddress bart.Table[string]
 }
 
@@ -123,7 +123,7 @@ func NewRelayNames(p config.Policy) *RelayNames {
 	return n
 }
 
-// Add gives a name to a relay-id, which may be empty, and to addresses.
+// Add records the name of a relay under its relay-id and its addresses. The relay-id may be empty.
 func (n *RelayNames) Add(name string, relayID []byte, addresses ...netip.Prefix) {
 	if n.byID == nil {
 		n.byID = map[string]string{}
@@ -136,9 +136,9 @@ func (n *RelayNames) Add(name string, relayID []byte, addresses ...netip.Prefix)
 	}
 }
 
-// OfEvent returns the name of the relay of an event's lease, or "".
+// OfEvent returns the name of the relay that the lease in an event came through, or "" if that relay is not known.
 func (n *RelayNames) OfEvent(l EventLease) string {
-	link, _ := netip.ParseAddr(l.Relay) // an IPv4 lease has none
+	link, _ := netip.ParseAddr(l.Relay) // an IPv4 lease has no relay address, so link is then invalid
 	return cmp.Or(n.byID[l.RelayID], n.At(link))
 }
 
@@ -156,7 +156,7 @@ func (n *RelayNames) Of(b *adminv1.Binding) (names []string) {
 	return names
 }
 
-// At returns the name of the relay that has an address, or "".
+// At returns the name of the relay with the address a, or "" if no such relay is known.
 func (n *RelayNames) At(a netip.Addr) string {
 	if a.IsUnspecified() || a.IsLinkLocalUnicast() { // many relays may have the same address
 		return ""
