@@ -5,14 +5,14 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 )
 
-// archiveFile has the nodes and the certificate of the unit leasehold-archive.
+// archiveFile is the client configuration of the systemd unit leasehold-archive. It names the cluster's nodes and the archive's certificate.
 const archiveFile = "/etc/leasehold-archive/leasehold/client.yaml"
 
-// useArchive reports whether this machine has an archive. file is the archive's client.yaml. If the command names no cluster, useArchive makes it
-// ask the archive's cluster.
+// useArchive reports whether this machine has an archive. The parameter file is the path of the archive's client.yaml. If the user has named no cluster
+// (isNamed is false), useArchive sets flag to the nodes in that file.
 func useArchive(flag *cli.NodesFlag, file string, isNamed bool) bool {
 	client, err := config.LoadClient(file)
-	if err != nil || len(client.Cluster) == 0 { // the archive's log has the error
+	if err != nil || len(client.Cluster) == 0 { // the error is not shown here, because the archive logs it
 		return false
 	}
 	if !isNamed {

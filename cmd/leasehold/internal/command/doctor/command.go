@@ -84,7 +84,9 @@ func (e *examination) addNotChecked(subject, what, why string) {
 func examine(ctx context.Context, call *cli.AdminCall, last bool) *examination {
 	e := examination{last: last}
 	router := e.checkRouter(ctx, router.ConfigFile())
-	example := isPackagedExample(cli.NodeFile()) // the package installs this file, and a router or an archive does not need it
+	// The package installs an example of a node's configuration, even on a machine that runs only a router or an archive. So that example does not count
+	// as naming a cluster.
+	example := isPackagedExample(cli.NodeFile())
 	isNamed := call.Flag.Unnamed() == "" && !(example && call.Flag.OwnNode())
 	archive := useArchive(call.Flag, archiveFile, isNamed)
 	e.routerOnly = router && !archive && !isNamed

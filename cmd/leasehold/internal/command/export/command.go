@@ -49,12 +49,13 @@ func Command() *cobra.Command {
 	return c
 }
 
-// run collects the lines in a temporary file. So a failure prints no partial file, and the export can start again at another node.
+// run performs the export. It collects the lines in a temporary file, and prints them only at the end. So a failure prints no partial lease file, and the
+// export can start again at another node.
 func (e *export) run(cmd *cobra.Command, call *cli.AdminCall) error {
 	spool, err := os.CreateTemp("", "leasehold-export")
 	if err == nil {
 		defer spool.Close()
-		err = os.Remove(spool.Name()) // it has personal data
+		err = os.Remove(spool.Name()) // remove the open file at once, so that its personal data is never left behind
 	}
 	if err != nil {
 		return fmt.Errorf("make a temporary file: %w", err)

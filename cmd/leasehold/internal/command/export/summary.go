@@ -13,7 +13,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// maxNamed is how many leases or links a line of the summary names.
+// maxNamed is the highest number of leases or links that one line of the summary lists.
 const maxNamed = 20
 
 // summary is what the operator must know about an export.
@@ -23,12 +23,12 @@ type summary struct {
 
 	outside, unusable, ofOthers, renamed, shared, otherLength leaseList
 
-	hasTwoClients map[string]bool // by address or prefix
+	hasTwoClients map[string]bool // the set of addresses and prefixes that are leased to two clients
 	outsideByLink map[string]uint64
 	incomplete    []*adminv1.Source
 }
 
-// leaseList counts leases, and names the first ones.
+// leaseList counts leases, and keeps the names of the first maxNamed of them.
 type leaseList struct {
 	count uint64
 	names []string

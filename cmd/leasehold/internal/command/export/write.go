@@ -19,10 +19,10 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// export is what the operator has asked for.
+// export holds the options of one run of `leasehold export`.
 type export struct {
 	file       *kea.LeaseFile
-	sources    []string // empty: all
+	sources    []string // the sources to export; if empty, all sources are exported
 	consistent bool
 }
 
@@ -30,7 +30,7 @@ func (e *export) wants(source string) bool {
 	return len(e.sources) == 0 || slices.Contains(e.sources, source)
 }
 
-// write writes the lease file with the leases of one node.
+// write fetches the leases from one node, and writes them to w as a lease file.
 func (e *export) write(ctx context.Context, node adminv1.AdminClient, w io.Writer) (*summary, error) {
 	found := &summary{hasTwoClients: map[string]bool{}}
 	if err := e.checkSources(ctx, node, found); err != nil {
@@ -71,8 +71,8 @@ func (e *export) write(ctx context.Context, node adminv1.AdminClient, w io.Write
 	}
 }
 
-// checkSources fails if the operator has named a source that does not exist in this family. The file would then lack the leases that the operator
-// meant.
+// checkSources returns an error if a source that the operator has named does not exist in the file's address family. Without this check, the file would
+// silently lack the leases that the operator wanted. checkSources also adds the wanted sources that are incomplete to the summary.
 func (e *export) checkSources(ctx context.Context, node adminv1.AdminClient, found *summary) error {
 	r, err := node.Sources(ctx, &adminv1.SourcesRequest{})
 	if err != nil {
@@ -133,8 +133,8 @@ func (e *export) appendLine(dst []byte, b *adminv1.Binding, nowMS int64, found *
 	return dst, nil
 }
 
-// If a server's timestamp is within sameClock seconds of the cluster's, the export writes the server's timestamp. The cluster recognizes the lease
-// by that timestamp.
+// sameClock is a tolerance in seconds. If the DHCP server's own timestamp of a lease is this close to the cluster's transaction time, the export writes
+// the server's timestamp. The cluster can then recognize the lease by that timestamp.
 const sameClock = 5
 
 func leaseOf(b *adminv1.Binding, nowMS int64) (l kea.Lease, err error) {
@@ -145,7 +145,7 @@ func leaseOf(b *adminv1.Binding, nowMS int64) (l kea.Lease, err error) {
 	}
 	if b.GetPrefix() != "" {
 		l.Kind = binding.PD
-		l.Link, _ = netip.ParseAddr(b.GetLink()) // it may have none
+		l.Link, _ = netip.ParseAddr(b.GetLink()) // a lease may have no link address; l.Link is then invalid
 	} else if b.GetTemporary() {
 		l.Kind = binding.TA
 	}
@@ -161,8 +161,8 @@ func leaseOf(b *adminv1.Binding, nowMS int64) (l kea.Lease, err error) {
 	return l, nil
 }
 
-// findConflicts finds the addresses that have two clients, at least one of them from a wanted source. The leases of these addresses are written,
-// whichever source has won.
+// findConflicts finds the addresses that are leased to two clients, where at least one of the two leases is from a wanted source. The export includes the
+// winning lease of such an address, even if that lease is from another source.
 func (e *export) findConflicts(ctx context.Context, node adminv1.AdminClient, found *summary) error {
 	r, err := node.ListConflicts(ctx, &adminv1.ListConflictsRequest{Consistent: e.consistent})
 	for _, c := range r.GetConflicts() {

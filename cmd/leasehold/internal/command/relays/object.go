@@ -20,10 +20,10 @@ type Object struct {
 	LeasesIPv4       uint64          `json:"leases_ipv4"`        // the part of Leases that is IPv4
 	Trial            bool            `json:"trial,omitempty"`    // this address has sent only test queries, as from `leasehold query`
 	Sources          []string        `json:"sources,omitempty"`
-	Trouble          []string        `json:"trouble,omitempty"`   // ids of findings
+	Trouble          []string        `json:"trouble,omitempty"`   // the ids of the findings about this relay
 	Queries          []QueryObject   `json:"queries"`             // the newest first
-	Steps            []diagnose.Step `json:"steps,omitempty"`     // only if the command names one relay
-	Rehearsal        *diagnose.Step  `json:"rehearsal,omitempty"` // likewise
+	Steps            []diagnose.Step `json:"steps,omitempty"`     // set only if the command names one relay
+	Rehearsal        *diagnose.Step  `json:"rehearsal,omitempty"` // set only if the command names one relay
 }
 
 // QueryObject is a query of a relay, with its repeats.

@@ -24,10 +24,12 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// errNoRelayByName is the error of a node that knows a relay only by its relay-id. Its code makes the command ask the next node.
+// errNoRelayByName means that the node is too old to select leases by a relay's name; it can select them only by relay-id. The code Unavailable makes the
+// command ask the next node.
 var errNoRelayByName = status.Error(codes.Unavailable, "its version cannot tell all leases of a relay: upgrade it")
 
-// awaitRelayByName receives the message by which a node confirms that it lists the leases of a named relay.
+// awaitRelayByName receives the first message of a list. In that message the node must confirm that it has selected the leases by the relay's name.
+// Otherwise awaitRelayByName returns errNoRelayByName.
 func awaitRelayByName(receive func() (*adminv1.ListBindingsResponse, error)) error {
 	r, err := receive()
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -39,13 +41,14 @@ func awaitRelayByName(receive func() (*adminv1.ListBindingsResponse, error)) err
 	return nil
 }
 
-// relayIDIsName reports whether the value of --relay-id is no id, so that it may be the name of a relay.
+// relayIDIsName reports whether the value of --relay-id may be the name of a relay, because it does not have the syntax of an id.
 func (f *bindingFilter) relayIDIsName() bool {
 	_, notAnID := typed.ID(f.relayID)
 	return notAnID != nil && !strings.HasPrefix(f.relayID, typed.TextMark)
 }
 
-// runForRelayName lists the leases of the relay whose name is in --relay-id. If no node can do that, it lists those with the relay's relay-id.
+// runForRelayName lists the leases of the relay whose name is the value of --relay-id. If all nodes are too old to select leases by a relay's name, it
+// looks up the relay's relay-id in the policy, and lists the leases with that id.
 func (f *bindingFilter) runForRelayName(cmd *cobra.Command, call *cli.AdminCall, p *bindingPrinter) error {
 	named := *f
 	named.relay, named.relayID = f.relayID, ""
@@ -86,14 +89,14 @@ func (f *bindingFilter) resolveRelayName(ctx context.Context, call *cli.AdminCal
 	return fmt.Errorf("--relay-id: no relay of the policy has this name, and it is no id: %w", notAnID)
 }
 
-// tellPartOfGroup prints a note if --relay is one address in the prefix of a policy entry. The list then shows that entry's name, but only a part of
-// its leases.
+// tellPartOfGroup prints a note if --relay is one address of a policy entry that covers a group of relays. The note is needed because the list shows the
+// name of that entry, but has only the leases of the one address.
 func (f *bindingFilter) tellPartOfGroup(cmd *cobra.Command, call *cli.AdminCall) {
 	a, err := typed.Address(f.relay)
 	if err != nil {
 		return
 	}
-	policy, _ := askForPolicy(cmd.Context(), call) // without the policy, the list has no names either
+	policy, _ := askForPolicy(cmd.Context(), call) // on an error no note is needed, because the list then shows no names of entries
 	name := clientinfo.NewRelayNames(policy).At(a)
 	if slices.ContainsFunc(policy.Relays, func(r config.Relay) bool { return r.Name == name && r.IsGroup() }) {
 		terminal.Fprintf(cmd.ErrOrStderr(), "leasehold: these are only the leases of %s, one address of %s. For all: leasehold bindings --relay %s\n", a, name, shell.Word(name))
@@ -101,7 +104,7 @@ func (f *bindingFilter) tellPartOfGroup(cmd *cobra.Command, call *cli.AdminCall)
 }
 
 func askForPolicy(ctx context.Context, call *cli.AdminCall) (policy config.Policy, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 3*policyTimeout) // time to connect, too
+	ctx, cancel := context.WithTimeout(ctx, 3*policyTimeout) // the longer timeout leaves time to connect to a node
 	defer cancel()
 	err = call.Ask(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) (err error) {
 		policy, err = getPolicy(ctx, conn)

@@ -13,7 +13,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// relayEcho is a node that knows no relay by name. It lists one binding, whose source is the relay-id of the request.
+// relayEcho is a fake node that cannot select a relay by name. It lists one binding, and puts the relay-id of the request into that binding's source.
 type relayEcho struct {
 	adminv1.UnimplementedAdminServer
 }

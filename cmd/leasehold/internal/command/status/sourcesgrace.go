@@ -55,7 +55,7 @@ func graceCommand() *cobra.Command {
 	return c
 }
 
-// unlimited is the word for store.EndlessGrace.
+// unlimited is how store.EndlessGrace is written on the command line.
 const unlimited = "unlimited"
 
 func parseGrace(text string) (time.Duration, error) {
