@@ -16,7 +16,8 @@ func (c *checker) checkFeeder(f *Feeder) {
 	c.checkNodeAddresses(f.Cluster)
 	c.checkIdentity(&f.TLS)
 	if f.HTTP.Listen != "" {
-		// The metrics have nothing of customers, and Prometheus must reach them. Profiles show the inside of the process, and cost processor time.
+		// Only profiles are restricted to loopback, because they show the inside of the process and cost processor time. Metrics are not restricted: they
+		// contain no customer data, and Prometheus must reach them.
 		if host, ok := c.checkHostPort("http.listen", f.HTTP.Listen); ok && f.HTTP.Pprof && !isLoopback(host) && !f.HTTP.Insecure {
 			c.errorf("http.pprof", "%s is not on loopback, and anybody could read the agent's profiles: "+
 				"listen on loopback, or remove http.pprof; if the network is trusted, set http.insecure: true", f.HTTP.Listen)

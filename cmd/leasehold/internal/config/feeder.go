@@ -10,10 +10,11 @@ import (
 
 // Feeder is the configuration of an agent, which sends the leases of DHCP servers to a cluster. feederreference.yaml explains each key.
 type Feeder struct {
-	Cluster  []string   `yaml:"cluster"`  // gRPC addresses of nodes, as host:port; they are tried in order
-	TLS      Identity   `yaml:"tls"`      // the agent's client certificate; without it, the agent connects without TLS
-	Instance string     `yaml:"instance"` // distinguishes agents that share a source; the default is the server's name in its pair, else the host's
-	HTTP     FeederHTTP `yaml:"http"`     // serves /livez, /readyz and /metrics; an empty address turns the listener off
+	Cluster []string `yaml:"cluster"` // gRPC addresses of nodes, as host:port; they are tried in order
+	TLS     Identity `yaml:"tls"`     // the agent's client certificate; without it, the agent connects without TLS
+	// Instance distinguishes the agents that share a source. The default is the DHCP server's name in its HA pair, or else the host name.
+	Instance string     `yaml:"instance"`
+	HTTP     FeederHTTP `yaml:"http"` // serves /livez, /readyz and /metrics; an empty address turns the listener off
 	Log      Log        `yaml:"log"`
 	Sources  []Source   `yaml:"sources"`
 }
@@ -22,7 +23,7 @@ type Feeder struct {
 type FeederHTTP struct {
 	Listen   string `yaml:"listen"`
 	Pprof    bool   `yaml:"pprof"`    // also serve Go's profiles at /debug/pprof/
-	Insecure bool   `yaml:"insecure"` // allows Pprof beyond loopback
+	Insecure bool   `yaml:"insecure"` // allows Pprof on an address that is not loopback
 }
 
 // Source is a DHCP server, or a pair of servers that share their leases, under one name. Exactly one of the pointer fields is set.
@@ -56,7 +57,7 @@ type Database struct {
 	PasswordFile string    `yaml:"password_file" file:"password"`
 	Publication  string    `yaml:"publication"` // of PostgreSQL; the default is leasehold
 	TLS          ClientTLS `yaml:"tls"`
-	Insecure     bool      `yaml:"insecure"` // allows a server beyond loopback without a check of its certificate
+	Insecure     bool      `yaml:"insecure"` // allows connecting to a non-loopback server without checking its certificate
 }
 
 // Convert returns the same settings for package kea.
@@ -71,7 +72,7 @@ type Control struct {
 	User         string    `yaml:"user"`
 	PasswordFile string    `yaml:"password_file" file:"password"`
 	TLS          ClientTLS `yaml:"tls"`
-	Insecure     bool      `yaml:"insecure"` // allows http:// beyond loopback
+	Insecure     bool      `yaml:"insecure"` // allows an http:// URL whose host is not loopback
 }
 
 // ClientTLS configures a TLS client: how it verifies the server, and which certificate it presents.
@@ -89,7 +90,7 @@ type Push struct {
 	PasswordFile string    `yaml:"password_file" file:"password"`
 	TLS          ServerTLS `yaml:"tls"`
 	Early        bool      `yaml:"early"`    // answer Kea before the cluster has stored the change
-	Insecure     bool      `yaml:"insecure"` // allows a listener beyond loopback without a password or client certificates
+	Insecure     bool      `yaml:"insecure"` // allows listening on a non-loopback address without a password or client certificates
 }
 
 // ServerTLS configures a TLS listener: the certificate that it presents, and how it verifies clients.

@@ -57,7 +57,7 @@ func TestFeederReferenceHoldsEveryKey(t *testing.T) {
 
 func TestProfilesOfAnAgentBeyondLoopbackNeedInsecure(t *testing.T) {
 	for http, refused := range map[string]bool{
-		`{listen: "[::]:5474"}`:                   false, // as init --reader writes it
+		`{listen: "[::]:5474"}`:                   false, // `leasehold init --reader` writes this value
 		`{listen: "[::]:5474", pprof: true}`:      true,
 		`{listen: "agent:5474", pprof: true}`:     true,
 		`{listen: "[::1]:5474", pprof: true}`:     false,

@@ -13,9 +13,9 @@ import (
 	"github.com/leasehold/leasehold/internal/typed"
 )
 
-// unclearf records a configuration value that may not do what its author expects. Such a value is an error in a policy that is being applied. In
-// other files it is only a warning, because a node must still start with its old file after an upgrade. A value that lifts a restriction is
-// always an error: see the tags empty and null.
+// unclearf records a configuration value that may not do what its author expects. Such a value is an error in a policy that is being applied. In other
+// files it is only a warning, because a node must still start with its old file after an upgrade. Do not use unclearf for a value that removes a
+// restriction. Such a value is always an error, and the struct tags "empty" and "null" declare it.
 func (c *checker) unclearf(line int, key, format string, args ...any) {
 	if len(c.unclear) < maxProblems {
 		c.unclear = append(c.unclear, Problem{Line: line, Key: key, Text: fmt.Sprintf(format, args...)})

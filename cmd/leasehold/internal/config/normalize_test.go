@@ -82,7 +82,7 @@ func TestEmptyValuesLiftNoRestriction(t *testing.T) {
 	for text, refused := range map[string]bool{
 		"sensitive_options:": true, "sensitive_options_ipv4:": true, "active: {sensitive_options: }": true,
 		`findings: {silence: [{id: source-unfed, subject: "", reason: r}]}`: true,
-		"sensitive_options: []": false, // as the reference has it
+		"sensitive_options: []": false, // the reference configuration has this line
 	} {
 		if _, _, err := Parse("node.yaml", []byte(node+text), nil); (err != nil) != refused {
 			t.Errorf("%s: %v", text, err)

@@ -45,8 +45,8 @@ type Relay struct {
 // InitEntryName is the name of the entry with which `leasehold init` allows all relays.
 const InitEntryName = "relays"
 
-// IsGroup reports whether the entry may stand for several devices. Such an entry has no relay-id, and either contains a whole prefix or is the
-// entry that `leasehold init` wrote.
+// IsGroup reports whether the policy entry may cover several devices. An entry with a relay-id is never a group. Any other entry is a group if it has a
+// prefix of more than one address, or if it is the entry that `leasehold init` wrote.
 func (r *Relay) IsGroup() bool {
 	return r.RelayID == "" && (r.Name == InitEntryName || slices.ContainsFunc(r.Prefixes(), func(p netip.Prefix) bool { return !p.IsSingleIP() }))
 }
@@ -102,7 +102,7 @@ func LoadPolicy(file string) (Policy, error) {
 	return p, err
 }
 
-// NoVersion is the version that LoadPolicyToApply gives a file without one.
+// NoVersion is the version that LoadPolicyToApply returns if the file states no version.
 const NoVersion = math.MaxUint32
 
 // LoadPolicyToApply is LoadPolicy for a file that will replace the cluster's policy. It also refuses a file without any key, because a

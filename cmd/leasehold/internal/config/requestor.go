@@ -17,7 +17,7 @@ type Requestor struct {
 	Name       string         `yaml:"name" json:"name,omitempty"`
 	Prefixes   []netip.Prefix `yaml:"prefixes" json:"prefixes,omitempty"`
 	Names      []string       `yaml:"names" json:"names,omitempty"`                                                                 // DNS names, URIs, IP or mail addresses in the requestor's certificate
-	QueryTypes []string       `yaml:"query_types" json:"query_types,omitempty" empty:"allows every type"`                           // the function queryTypes lists the names
+	QueryTypes []string       `yaml:"query_types" json:"query_types,omitempty" empty:"allows every type"`                           // the function queryTypes lists the valid values
 	Restricted *Restricted    `yaml:"restricted" json:"restricted,omitempty" null:"write {} or name links, relay_ids or addresses"` // if nil, the requestor sees all leases
 	Sensitive  []uint16       `yaml:"sensitive_options" json:"sensitive_options,omitempty" null:"list codes, or write []"`
 	RelayData  RelayData      `yaml:"relay_data" json:"relay_data,omitzero"`                       // if empty, the top-level relay_data setting applies

@@ -105,7 +105,7 @@ func ParseRoutes(file string, data []byte, sets []string) (Routes, []Problem, er
 	return parse(file, data, sets, DefaultRoutes(), (*checker).checkRoutes)
 }
 
-// FixedIDs returns the interface for each encoding of a fixed Interface-Id.
+// FixedIDs maps the octets of each fixed Interface-Id to the name of its interface. An id that is configured as a number appears in both byte orders.
 func (r *Routes) FixedIDs() map[string]string {
 	ids := map[string]string{}
 	for _, f := range r.InterfaceIDs.Fixed {

@@ -10,7 +10,8 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// syntaxProblem returns the YAML library's error, with its line. The mistake may be in an earlier line, where the broken element began.
+// syntaxProblem converts an error of the YAML library to a Problem with a line number. If the broken element began in an earlier line, the text also names
+// that line, because the mistake may be there.
 func syntaxProblem(err error) Problem {
 	e, ok := errors.AsType[*yaml.LoadError](err)
 	if !ok {

@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// TestMistakesInYAML: the line that has the mistake is named, with what is wrong in it.
+// TestMistakesInYAML checks that the error for a syntax mistake names the line, and says what is wrong.
 func TestMistakesInYAML(t *testing.T) {
 	for name, tc := range map[string]struct{ file, want string }{
 		"no space after a colon":      {"name: n\ndata_dir:/d\nraft: {}\n", `from line 2`},
@@ -33,7 +33,7 @@ func TestMistakesInYAML(t *testing.T) {
 	}
 }
 
-// TestMistakesInOtherFiles: every reader of YAML speaks the same words.
+// TestMistakesInOtherFiles checks that all functions that load a YAML file report a syntax mistake with the same text.
 func TestMistakesInOtherFiles(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "f.yaml")
 	errtest.Must(t, os.WriteFile(file, []byte("cluster: [a]\ntls:\n\tkey: k\n"), 0o600))
