@@ -15,11 +15,12 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
-// minHeadroomPercent is by how much a large heap may grow in any case. Its size includes returned parts of the store's slabs.
+// minHeadroomPercent is the lowest GC percentage: even a large heap may grow by this much between two collections. The percentage refers to the heap's
+// size as Go counts it. That size includes the parts of the store's slabs that were returned to the operating system.
 const minHeadroomPercent = 7
 
-// SaveMemory keeps the garbage of the process small, and within the memory limit of its container or unit, until stop is called.
-// The heap may grow by headroom octets between two garbage collections. GOGC and GOMEMLIMIT take precedence.
+// SaveMemory tunes the garbage collector until stop is called. It lets the heap grow by about headroom octets between two collections. It also sets Go's
+// memory limit from the limit of the container or systemd unit. The environment variables GOGC and GOMEMLIMIT take precedence.
 func SaveMemory(log *slog.Logger, headroom uint64) (stop func()) {
 	if _, err := memlimit.Set(); err != nil {
 		log.Debug("cannot read the memory limit of the process", "error", err)
@@ -39,8 +40,8 @@ func SaveMemory(log *slog.Logger, headroom uint64) (stop func()) {
 	}
 }
 
-// tuneGC adjusts the GC percentage after each collection, until ctx ends. Go's default lets the heap double. Frequent collections cost little,
-// because the store's pages and the agents' maps hold hardly any pointers.
+// tuneGC adjusts the GC percentage after each collection, until ctx ends. The heap then grows by about headroom octets between collections, whereas Go's
+// default lets it double. Frequent collections cost little, because the store's pages and the agents' maps hold hardly any pointers.
 func tuneGC(ctx context.Context, headroom uint64) {
 	collected := make(chan struct{}, 1)
 	for last := 0; ; {
@@ -57,7 +58,8 @@ func tuneGC(ctx context.Context, headroom uint64) {
 	}
 }
 
-// headroomPercent returns by how many percent a heap of live octets may grow before the next garbage collection.
+// headroomPercent returns the GC percentage that lets the heap grow by headroom octets. The parameter live is the size of the live heap in octets. The
+// result is between minHeadroomPercent and 100.
 func headroomPercent(live, headroom uint64) int {
 	return int(max(minHeadroomPercent, min(100, headroom*100/max(live, 1))))
 }
@@ -69,15 +71,18 @@ func liveHeap() uint64 {
 	return s[0].Value.Uint64()
 }
 
-// correctLimit keeps Go's memory limit above limit by what is not resident, until ctx ends. Go counts the returned parts of the store's
-// slabs, and so would collect garbage all the time, far from the limit. It is not enough to do this after each collection: during a
-// snapshot the store fills these parts again within a second, and Go does not notice.
+// correctLimit keeps Go's memory limit at the given limit plus the result of notResident, until ctx ends. The store returns parts of its slabs to the
+// operating system, but Go still counts them. Without the correction, Go would collect garbage all the time, although the real memory use is far below the
+// limit.
+//
+// The correction runs on a timer, not only after each collection. During a snapshot, the store fills the returned parts again within a second, and Go does
+// not notice that.
 func correctLimit(ctx context.Context, limit int64) {
 	defer debug.SetMemoryLimit(limit)
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for last := int64(0); ; {
-		if mib := notResident() >> 20; mib != last { // each change stops the world
+		if mib := notResident() >> 20; mib != last { // set the limit only if it has changed, because SetMemoryLimit stops the world
 			debug.SetMemoryLimit(limit + mib<<20)
 			last = mib
 		}
@@ -89,10 +94,11 @@ func correctLimit(ctx context.Context, limit int64) {
 	}
 }
 
-// notResident returns how many octets Go counts toward its limit although they take no memory; 0 if the system does not tell.
+// notResident returns how many octets Go counts toward its memory limit although they use no physical memory. It returns 0 if the operating system does
+// not report the resident size.
 func notResident() int64 {
-	var size, resident, ofFiles int64           // pages
-	statm, _ := os.ReadFile("/proc/self/statm") // if it cannot be read, Sscan fails
+	var size, resident, ofFiles int64           // measured in pages
+	statm, _ := os.ReadFile("/proc/self/statm") // if the file cannot be read, Sscan fails below
 	if _, err := fmt.Sscan(string(statm), &size, &resident, &ofFiles); err != nil {
 		return 0
 	}

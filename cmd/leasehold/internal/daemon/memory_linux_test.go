@@ -16,11 +16,11 @@ import (
 
 func TestLimitCountsOnlyWhatIsResident(t *testing.T) {
 	const limit, size = 1 << 30, 128 << 20
-	t.Setenv("GOMEMLIMIT", "1GiB") // so the limit of this machine's cgroup is not read
+	t.Setenv("GOMEMLIMIT", "1GiB") // with this variable set, SaveMemory does not read the limit of this machine's cgroup
 	t.Setenv("GOGC", "off")
-	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // the correction must not wait for a collection
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // turn collections off: the limit must be corrected without them
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(limit))
-	debug.FreeOSMemory() // of other tests
+	debug.FreeOSMemory() // release the memory that other tests have used
 	var logged strings.Builder
 	defer SaveMemory(slog.New(slog.NewTextHandler(&logged, nil)), headroom)()
 
