@@ -289,7 +289,8 @@ func nodesDiffer(o *adminv1.Overview) []*Finding {
 	}
 	var evidence []string
 	if PoliciesDiffer(o.GetStatus()) {
-		if evidence = slices.Clone(o.GetPolicyDifferences()); len(o.GetFacts()) == 0 { // only the facts say what differs
+		// The differences can be listed only from the nodes' facts. If the overview has no facts, tell the operator what to compare.
+		if evidence = slices.Clone(o.GetPolicyDifferences()); len(o.GetFacts()) == 0 {
 			evidence = []string{"compare requestors, relay_data, active and sensitive_options in their leasehold.yaml"}
 		}
 	}

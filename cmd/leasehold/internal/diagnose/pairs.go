@@ -102,7 +102,7 @@ func agentRefused(o *adminv1.Overview) (out []*Finding) {
 
 func agentOutdated(o *adminv1.Overview) []*Finding {
 	return findAtAgents(o, func(s *adminv1.Source, a *adminv1.Agent) *Finding {
-		isNotNewer := func(n *adminv1.NodeStatus) bool { // a build without a tag has no version to compare
+		isNotNewer := func(n *adminv1.NodeStatus) bool { // an agent that was built without a Git tag has no comparable version, and never counts as older
 			return !semver.IsValid(a.GetVersion()) || semver.Compare(n.GetVersion(), a.GetVersion()) <= 0
 		}
 		if nodes := o.GetStatus().GetNodes(); a.GetVersion() != admin.OldAgent && (len(nodes) == 0 || slices.ContainsFunc(nodes, isNotNewer)) {

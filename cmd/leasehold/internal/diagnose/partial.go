@@ -36,7 +36,7 @@ func describePartial(o *adminv1.Overview, n *adminv1.NodeStatus) (text, cure str
 	}
 	gives, none := n.GetName()+" gives partial answers", n.GetName()+" gives no partial answers"
 	switch left := milliseconds(p.GetLeftMs()); {
-	case p == nil && hasReason(n, notready.Partial): // its facts are missing
+	case p == nil && hasReason(n, notready.Partial): // the node gives partial answers, but the overview has no details about them
 		return gives, ""
 	case p == nil && hasReason(n, notready.Stale, notready.Replaying):
 		return none + ", and does not say why", ""

@@ -36,7 +36,8 @@ func ListsLeases(q *adminv1.RelayQuery) bool {
 	return q.GetType() == ByRelayID || (q.GetType() == ByLink && !AsksForChanges(q)) || q.GetType() == ForAll
 }
 
-// AsksForChanges reports whether a query is for the changes of a link in a span of time, as `leasehold routes` sends every few seconds.
+// AsksForChanges reports whether a query asks only for the changes on a link within a span of time. `leasehold routes` sends such queries every few
+// seconds.
 func AsksForChanges(q *adminv1.RelayQuery) bool { return q.GetType() == ByLink && q.GetNarrowed() }
 
 // HideCustomer removes from a query what it says about a customer.

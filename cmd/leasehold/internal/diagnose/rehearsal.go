@@ -9,7 +9,7 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// Rehearse says whether a query of the relay would now get all of its leases. Only the state Passed says yes.
+// Rehearse returns a step that says whether the relay would get all of its leases if it asked now. The answer is yes only if the step's state is Passed.
 func Rehearse(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding) Step {
 	step := Step{ID: "rehearsal", Title: "A query would now get all of its leases", State: Passed, Evidence: describeRehearsals(r)}
 	cause, isHindered := stepFailedByFinding(r, findings, NoQuorum, NodeDown, SourceUnfed, SourceUnreadable, SourceInDoubt)
@@ -30,7 +30,8 @@ func Rehearse(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding
 	return step
 }
 
-// hasUnclaimedLeases reports whether some leases may belong to a relay that seems to have no leases.
+// hasUnclaimedLeases reports whether some leases cannot be assigned to a relay: their relay-id belongs to no known relay, or they have no relay-id. Such
+// leases may belong to a relay that seems to have no leases.
 func hasUnclaimedLeases(c *adminv1.LeaseCounts) bool {
 	isUnclaimed := func(id *adminv1.RelayIDCount) bool { return id.GetRelay() == "" }
 	return slices.ContainsFunc(c.GetRelayIds(), isUnclaimed) || c.GetWithoutRelayData()+c.GetWithoutRelayId() > 0
@@ -59,7 +60,7 @@ func LeasesOfFamily(n uint64, ipv4 bool) string {
 	return binding.FormatCount(n, "IPv6 lease", "IPv6 leases")
 }
 
-// WhyMissing says why a rehearsal lacks leases.
+// WhyMissing returns a text that explains why the rehearsed (simulated) query would not get all of the relay's leases.
 func WhyMissing(x *adminv1.Rehearsal) string {
 	links := formatNames(x.GetLinks(), len(x.GetLinks()))
 	switch {
@@ -73,7 +74,7 @@ func WhyMissing(x *adminv1.Rehearsal) string {
 	return "leases on " + links + " lack its relay-id"
 }
 
-// rehearsalOf returns the rehearsal that has caused a problem of the kind HIDDEN, or nil.
+// rehearsalOf returns the relay's rehearsal that has caused the problem p, or nil. The problem must be nil or of the kind HIDDEN.
 func rehearsalOf(r *adminv1.Relay, p *adminv1.RelayProblem) *adminv1.Rehearsal {
 	for _, x := range r.GetRehearsals() {
 		if p != nil && x.GetIpv4() == p.GetQuery().GetIpv4() {

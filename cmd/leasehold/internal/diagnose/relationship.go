@@ -39,8 +39,8 @@ type server struct {
 	sendsNoLeases bool
 	syncsNoLeases bool
 	normalFor     time.Duration
-	agent         *adminv1.Agent // nil unless it reports
-	isHub         bool           // it has further relationships
+	agent         *adminv1.Agent // the server's agent; nil if no agent reports this server's side of the relationship
+	isHub         bool           // whether the server is in more than one relationship
 
 	isAnnounced  bool // an operator has said that it is down
 	isUnreadable bool // its agent warns of it already
@@ -82,7 +82,7 @@ func (r *relationship) judge() verdict {
 func (r *relationship) answersClients(s *server) bool {
 	states := []string{r.mode, "communication-recovery", partnerDown, partnerInMaintenance, terminated}
 	if r.mode == dhcpdFailover {
-		states = []string{"normal", "communications-interrupted", partnerDown} // dhcp_failover_set_service_state in its server/failover.c
+		states = []string{"normal", "communications-interrupted", partnerDown} // these states are from dhcp_failover_set_service_state in dhcpd's server/failover.c
 	}
 	return s.disabledBy == "" && slices.Contains(states, s.state)
 }
@@ -95,9 +95,9 @@ func (r *relationship) servesAll() bool {
 
 func (r *relationship) countServedScopes() int {
 	switch {
-	case r.mode == dhcpdFailover && r.find(r.answersClients) != nil: // a dhcpd without a normal partner serves everybody
+	case r.mode == dhcpdFailover && r.find(r.answersClients) != nil: // a dhcpd serves all clients when its partner is not in the normal state
 		return 1
-	case r.findState(syncing) != nil: // it disables its partner meanwhile, which Kea before 3.0 does not show
+	case r.findState(syncing) != nil: // a syncing server disables its partner's DHCP service; Kea before 3.0 does not report that
 		return 0
 	}
 	served := map[string]bool{}

@@ -8,9 +8,9 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// The states of a pair say nothing about what its servers have. This file compares that.
+// The HA states of a pair do not show whether both servers have the same subnets and leases. This file compares the subnets and leases.
 
-// settlingMS is how long the agents need to read the leases of a sync, after their pair has become normal.
+// settlingMS is how many milliseconds the agents get, after their pair has returned to the normal state, to read the leases that the servers have synced.
 const settlingMS = 5000
 
 func pairDiffers(o *adminv1.Overview) (out []*Finding) {
@@ -23,7 +23,8 @@ func pairDiffers(o *adminv1.Overview) (out []*Finding) {
 				if own.syncsNoLeases {
 					settings = append(settings, own.name+` has "sync-leases": false`)
 				}
-				if own.isHub || !partner.reports || r.findState(inMaintenance) != nil { // a branch needs only its part of a hub
+				// A hub is skipped because each of its partners needs only a part of the hub's subnets and leases.
+				if own.isHub || !partner.reports || r.findState(inMaintenance) != nil {
 					continue
 				}
 				for _, u := range own.agent.GetUnshared() {
@@ -55,11 +56,13 @@ func pairDiffers(o *adminv1.Overview) (out []*Finding) {
 
 const cureUnsharedLeases = "Make the server that lacks leases fetch them from its partner: see Servers that differ in docs/monitoring.md."
 
-// findUnsharedLeases returns the leases that a partner lacks, although its agent has looked since the pair became normal; or nil.
+// findUnsharedLeases returns the leases that the server "own" has and the server "partner" lacks, or nil. It returns them only if the partner's agent has
+// read its server at least settlingMS after the pair returned to the normal state.
 func (r *relationship) findUnsharedLeases(o *adminv1.Overview, s *adminv1.Source, own, partner *server) *adminv1.UnsharedLeases {
 	normalFor := min(own.normalFor, partner.normalFor)
 	for _, u := range o.GetRelays().GetCounts().GetUnshared() {
-		seesAllLeases := cmp.Or(u.GetPolled(), partner.agent.GetReadsChanges(), r.mode == dhcpdFailover) // Kea pushes only its own grants
+		// An agent that only receives Kea's pushes does not see all leases of its server, because Kea pushes only the leases that it has granted itself.
+		seesAllLeases := cmp.Or(u.GetPolled(), partner.agent.GetReadsChanges(), r.mode == dhcpdFailover)
 		isSettled := normalFor > 0 && u.GetCompleteMs() >= o.GetStatus().GetClockMs()-normalFor.Milliseconds()+settlingMS
 		if u.GetSource() == s.GetName() && u.GetAgent() == own.name && seesAllLeases && isSettled {
 			return u

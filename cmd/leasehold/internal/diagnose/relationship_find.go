@@ -148,7 +148,7 @@ func (s *server) learnFrom(silent []*adminv1.Agent, source *adminv1.Source) {
 	}
 	if s.name = cmp.Or(s.name, unnamedPartner); len(silent) == 1 {
 		s.name = silent[0].GetInstance()
-		if silent[0].GetConnected() { // a feeder may report only the state
+		if silent[0].GetConnected() { // a feeder may report its server's HA state without any relationship; then use that state
 			s.state = cmp.Or(s.state, silent[0].GetPairState())
 		}
 	}

@@ -261,10 +261,10 @@ func relayUnknown(o *adminv1.Overview) []*Finding {
 	return []*Finding{f}
 }
 
-// AddRelay returns the command that adds an address to the policy, as a new relay. The name is not derived from the query, because anybody can ask
-// with another relay's relay-id.
+// AddRelay returns the command that adds an address to the policy as a new relay. The relay's name is made from the address. It is not made from the
+// relay-id in a query, because anybody can ask with another relay's relay-id.
 func AddRelay(address string) string {
-	address, _, _ = strings.Cut(address, "%") // the policy has no zones
+	address, _, _ = strings.Cut(address, "%") // remove the IPv6 zone, because addresses in the policy have no zone
 	if _, err := netip.ParseAddr(address); err != nil {
 		return "leasehold relays add NAME ADDRESS"
 	}

@@ -59,8 +59,8 @@ func leasesOverdue(o *adminv1.Overview) (out []*Finding) {
 	return out
 }
 
-// DescribeOverdue says how many overdue leases a source has, and until when they are kept. A node may not know that time, as after a loss of data,
-// and then sends the present time. The text omits such a time, and also an endless grace time.
+// DescribeOverdue says how many overdue leases a source has, and until when they are kept. The text omits that time if the grace time is endless. It also
+// omits a time that is not in the future: a node sends the present time if it does not know the real one, as after a loss of data.
 func DescribeOverdue(s *adminv1.Source, now time.Time) string {
 	text := s.GetName() + " has " + binding.FormatCount(s.GetOverdue(), "overdue lease", "overdue leases")
 	if until := time.UnixMilli(s.GetOverdueUntilMs()); clockTolerance < until.Sub(now) && until.Sub(now) < store.EndlessGrace/2 {

@@ -38,7 +38,7 @@ type Step struct {
 	Cure     string   `json:"cure,omitempty"`
 	Commands []string `json:"commands,omitempty"`
 
-	isPast bool // for a failed step: the failure says nothing about the relay's next query
+	isPast bool // set if the step failed for a past query, and that failure says nothing about the relay's next query
 }
 
 // Steps checks the path from the DHCP server to one relay. The first failed step is the cause of the relay's problem. findings are the cluster's
@@ -307,5 +307,5 @@ func wasAdmitted(q *adminv1.RelayQuery) bool {
 	return gotWholeAnswer(q) || q.GetEnd() == adminv1.RelayQuery_CUT_OFF || q.GetEnd() == adminv1.RelayQuery_UNANSWERED
 }
 
-// MatchedByLink is in Relay.matched_by if leases count for a relay only because they are on its links.
+// MatchedByLink is the value in Relay.matched_by for leases that are assigned to a relay only because they are on the relay's links.
 const MatchedByLink = "link"
