@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// raftMetric describes a metric of the Raft library, which is exported under a name that follows Prometheus's conventions.
+// raftMetric describes one metric of the Raft library. The node exports the metric under a name that follows Prometheus's conventions.
 type raftMetric struct {
 	key, name, help string // key is the name in the library, without the prefix "raft."
 }
@@ -104,7 +104,8 @@ func (s raftSink) AddSampleWithLabels(path []string, milliseconds float32, _ []g
 	}
 }
 
-// collectRaftMetrics sends the metrics of Raft to conventional. It must set a global variable of Raft's metrics library.
+// collectRaftMetrics makes the Raft library report its metrics to the given RaftMetrics. The only way to do this is to set a global variable of Raft's
+// metrics library.
 func collectRaftMetrics(conventional *RaftMetrics) error {
 	c := gometrics.DefaultConfig("leasehold")
 	c.EnableHostname, c.EnableRuntimeMetrics = false, false

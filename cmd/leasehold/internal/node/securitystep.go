@@ -61,7 +61,8 @@ func (n *Process) checkTLSModeChange(ctx context.Context, from, to mtls.Mode) er
 	if to == from || from == mtls.Required || to != mtls.Prefer && to != mtls.Required {
 		return nil
 	}
-	pool := rpc.NewPool(n.security.credentials.Strict(), n.security.guard.DialOptions()...) // an open connection may be in clear text
+	// Use a new pool that requires TLS, because the node's existing connections may be in clear text.
+	pool := rpc.NewPool(n.security.credentials.Strict(), n.security.guard.DialOptions()...)
 	peers, members := rpc.NewPeers(pool), n.node.Members()
 	errs := make([]error, len(members))
 	var asking sync.WaitGroup

@@ -8,7 +8,8 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/node"
 )
 
-// TestRawFragmentsAreASetting: IPsec policies for UDP do not hold for what leaves by a raw socket, so by default there is none.
+// TestRawFragmentsAreASetting checks that a node opens a raw socket only if the configuration asks for it. The default is off, because IPsec policies for
+// UDP do not apply to packets that are sent through a raw socket.
 func TestRawFragmentsAreASetting(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	raw := node.OpenRaw(config.UDP{RawFragments: true}, log)

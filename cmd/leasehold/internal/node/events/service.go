@@ -213,7 +213,8 @@ func (f *follower) addIfWanted(e *leaseevent.Event) {
 	if f.at = e.Position; !f.wants(e.Kind) {
 		return
 	}
-	if e.Reason == leaseevent.KnownLine && !f.request.GetDoubts() { // see FollowRequest.doubts
+	// Only a client that has set FollowRequest.doubts gets the reason KnownLine. Other clients get NewLine in its place.
+	if e.Reason == leaseevent.KnownLine && !f.request.GetDoubts() {
 		e.Reason = leaseevent.NewLine
 	}
 	f.appendToBatch(toWire(e))

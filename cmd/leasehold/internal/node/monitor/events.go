@@ -152,8 +152,10 @@ func clusterEvents(before, now *adminv1.Overview) (out []*adminv1.Event) {
 	}
 	for _, s := range now.GetSources().GetSources() {
 		i, known := slices.BinarySearchFunc(before.GetSources().GetSources(), s.GetName(), func(x *adminv1.Source, name string) int { return strings.Compare(x.GetName(), name) })
-		isFirst := !known || before.GetSources().GetSources()[i].GetLastResyncMs() == 0                                                                      // others can come every minute
-		isNew := s.GetLastResyncMs() > 0 && now.GetStatus().GetClockMs()-s.GetLastResyncMs() <= now.GetTimeMs()-before.GetTimeMs()+askTimeout.Milliseconds() // a starting node replays old ones
+		// Only the first resync of a source is an event, because later resyncs can come every minute.
+		isFirst := !known || before.GetSources().GetSources()[i].GetLastResyncMs() == 0
+		// The resync must have happened since the previous overview. A starting node replays old resyncs from its log, and these are not events.
+		isNew := s.GetLastResyncMs() > 0 && now.GetStatus().GetClockMs()-s.GetLastResyncMs() <= now.GetTimeMs()-before.GetTimeMs()+askTimeout.Milliseconds()
 		if isFirst && isNew {
 			add(diagnose.Source, s.GetName(), fmt.Sprintf("%s has sent all its leases (%d)", s.GetName(), s.GetBindings()))
 		}

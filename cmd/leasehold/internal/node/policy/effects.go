@@ -27,7 +27,7 @@ func addEffects(out *adminv1.ChangePolicyResponse, old, next config.Policy, chan
 	}
 	notes := notesOnCoveredRelays(next, changes, clusterOnly)
 	nodesOf := map[string][]string{} // by note
-	rehearsed := map[string]bool{}   // by the content of a file
+	rehearsed := map[string]bool{}   // the contents of the nodes' policy files that were already rehearsed
 	for _, f := range files {
 		if f.GetError() != "" {
 			notes = append(notes, fmt.Sprintf("%s does not answer. It obeys before it is ready again; its file and its requestors were not compared", f.GetNode()))

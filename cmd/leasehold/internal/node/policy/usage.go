@@ -24,9 +24,9 @@ const compareTimeout = 10 * time.Second
 
 // Leases counts the cluster's leases by what a policy can say about them.
 type Leases interface {
-	// Losses returns the relays of the old policy that would get fewer of their leases under the next.
+	// Losses compares two policies, and returns the relays that would get fewer of their leases under the new policy (next) than under the old one.
 	Losses(old, next Rules) []Loss
-	// Behind returns how many leases came through a relay at an address in the prefix for which refused is true.
+	// Behind counts the leases that came through a relay address in the prefix. It counts only the addresses for which the function refused returns true.
 	Behind(prefix netip.Prefix, refused func(netip.Addr) bool) uint64
 	// Hidden counts the leases that a requestor sees under the restriction old, but not under next. A nil restriction allows everything. own is
 	// how many of these leases came through the requestor, or are on links that it has asked for. links lists the links of the hidden leases,
@@ -40,11 +40,11 @@ type Rules struct {
 	Requestors *leasequery.Policy
 }
 
-// Loss says how many more of its leases a relay would lack in one family.
+// Loss says how many of its leases a relay would stop getting after a change of the policy, in one address family.
 type Loss struct {
 	Relay     string
 	Leases    uint64
-	Rehearsal *adminv1.Rehearsal // under the next policy
+	Rehearsal *adminv1.Rehearsal // the result of simulating the relay's query under the new policy
 }
 
 // usage collects what the requestors that are in use would lose by a change of the policy.
@@ -56,7 +56,7 @@ type usage struct {
 	shutOut, losing, notes []string
 }
 
-// rehearse adds to u.losing the relays that would lose leases under the next rules. It uses the stored leases, not recent queries, because many
+// rehearse adds to u.losing the relays that would get fewer leases under the new rules (next). It uses the stored leases, not recent queries, because many
 // relays send queries only when they start.
 func (u *usage) rehearse(old, next Rules) {
 	if len(old.Relays) == 0 {
@@ -132,7 +132,8 @@ func shutsOut(was, next *leasequery.Policy, a netip.Addr) bool {
 	return before && !after
 }
 
-// compareByLeases adds to u.shutOut the stanzas' addresses that the change would refuse, if leases came through these addresses.
+// compareByLeases examines the addresses of the changed stanzas. It adds an address or prefix to u.shutOut if the new policy would refuse it, and stored
+// leases came through it.
 func (u *usage) compareByLeases(was, next *leasequery.Policy, changes []policydoc.Change) {
 	refused := func(a netip.Addr) bool { return shutsOut(was, next, a) }
 	for _, c := range changes {
@@ -178,8 +179,8 @@ func refusesMore(before, after *leasequery.Requestor, r *adminv1.AnsweredRequest
 		slices.ContainsFunc(r.GetQueryTypes(), func(t uint32) bool { return before.Allows(dhcpv6.QueryType(t)) && !after.Allows(dhcpv6.QueryType(t)) })
 }
 
-// noteLosses adds what a requestor will no longer see, although it may still ask. A loss of the requestor's own leases goes to u.losing. All other
-// losses are only notes.
+// noteLosses records what a requestor would stop seeing when its stanza changes, although the new stanza still allows its queries. A loss of the
+// requestor's own leases is added to u.losing. All other losses are added to u.notes.
 func (u *usage) noteLosses(who string, before, after *leasequery.Requestor, r *adminv1.AnsweredRequestor) {
 	note := func(format string, args ...any) {
 		u.notes = append(u.notes, who+" will no longer "+fmt.Sprintf(format, args...))
