@@ -14,7 +14,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
-// LeasesBehind is an admin.FindRelayLeases. It finds the same leases that ListRelays counts for a name, so that lists and counts always agree.
+// LeasesBehind implements admin.FindRelayLeases. It finds the same leases that ListRelays counts for the relay with that name, so that lists and counts
+// always agree.
 func (s *Service) LeasesBehind(ctx context.Context, view *store.View, name string) (*admin.RelayLeases, error) {
 	roster, records := s.currentRoster(), s.fetchRecords(ctx, false, listTimeout)
 	if name == "" || len(joinRelays(roster, records, nil, time.Now()).named(name)) == 0 {
@@ -30,7 +31,7 @@ func (s *Service) LeasesBehind(ctx context.Context, view *store.View, name strin
 	return c.leasesOf(joinRelays(roster, records, c, time.Now()).named(name)), nil
 }
 
-// claims are the leases that matchLeases has found for a set of relays, by family.
+// claims holds the leases that matchLeases has assigned to a set of relays. Index 0 is for IPv6, and index 1 is for IPv4.
 type claims [2]struct {
 	paths      map[int]bool
 	wholeLinks map[binding.LinkID]bool
@@ -52,7 +53,7 @@ func claimsOf(relays []*relay) *claims {
 	return &all
 }
 
-// cover reports whether all leases of x are among the claims.
+// cover reports whether the claims include all leases of the relay x.
 func (all *claims) cover(x *relay, c *census) bool {
 	for n, claimed := range all {
 		lacksLink := func(id binding.LinkID) bool {

@@ -27,14 +27,14 @@ const maxPaths = 1 << 18
 type relayPath struct {
 	link   binding.LinkID
 	source string
-	relays []netip.Addr // see pathAddress
+	relays []netip.Addr // the addresses of the relays on this path: source addresses and link-addresses
 	leases uint64
 	oldest binding.Time // the oldest last-transaction time among these leases
 
 	unrenewed uint64 // leases with less than a quarter of their lifetime left
 
-	chain   binding.Chain // of one of its leases, for rehearsals
-	options []byte        // like chain, for an IPv4 lease
+	chain   binding.Chain // the relay chain of one of these leases; rehearsals use it as a sample
+	options []byte        // the options of one of these leases, if they are IPv4; rehearsals use them as a sample
 
 	group *renewals.Group // may be nil
 }
@@ -99,14 +99,16 @@ type walker struct {
 	sourcesWithoutRelayData []uint64 // counts of leases without relay data, indexed by source number
 }
 
-// takeCensus counts the leases in the view of r, and shows them to its tracker of renewals. It returns nil if ctx ends first.
+// takeCensus counts the leases in r.view, and also passes them to r.tracker, which tracks renewals. It returns nil if ctx ends first.
 func takeCensus(ctx context.Context, r *renewalCount) *census {
 	c := countFamilies(ctx, r)
 	if c == nil {
 		return nil
 	}
 	c.staleAt = r.tracker.FinishCount(r.view.Clock(), r.clients, r)
-	if c.unshared.hasAny || c.ipv4.unshared.hasAny { // neither a look nor a partner's copy of a lease counts as a change
+	// If only one server of a pair has some leases, the census must be repeated soon. The view's change counter does not show when the partner gets these
+	// leases, or when an agent looks at its server.
+	if c.unshared.hasAny || c.ipv4.unshared.hasAny {
 		c.staleAt = min(c.staleAt, r.view.Clock()+sharingTime/3)
 	}
 	c.countSharedNetworks()
@@ -271,13 +273,13 @@ func readRelayData(e *binding.Entry) (relayID4 []byte, relayed bool) {
 	return binding.SubOption(info, binding.SubOptionRelayID), len(e.Chain)+len(info) > 0
 }
 
-// appendPathKey appends what all leases of one path have in common.
+// appendPathKey appends to dst the key of a lease's path. The key consists of the link, the source, and the addresses and relay-ids of the relays.
 func appendPathKey(dst []byte, id binding.LinkID, e *binding.Entry, relayID4 []byte) (key []byte, hasRelayID bool) {
 	sender := e.Chain.Sender().As16()
 	key = append(binary.BigEndian.AppendUint64(dst, uint64(id)<<16|uint64(e.Source)), sender[:]...)
-	var inner netip.Addr // the relay that has sent the message to the previous level
+	var inner netip.Addr // the previous level's peer-address: the next relay toward the client, if there is one
 	for level := range e.Chain.Levels {
-		if inner.IsGlobalUnicast() { // a lightweight relay shows its client's link-local address (RFC 6221)
+		if inner.IsGlobalUnicast() { // skip a link-local peer-address: behind a lightweight relay it is the client's own address (RFC 6221)
 			key = inner.AppendTo(key)
 		}
 		a := level.Link.As16()
@@ -306,7 +308,8 @@ func (w *walker) countInPool(id binding.LinkID, prefix netip.Prefix) {
 	}
 }
 
-// countOnPath counts a lease with relay data on the lease's path. It adds the path if that is new, and returns the path's group.
+// countOnPath adds a lease with relay data to the counts of its path, and creates the path if it is new. It returns the path's group for tracking
+// renewals. If the path is new and there are already maxPaths paths, it returns nil.
 func (w *walker) countOnPath(id binding.LinkID, e *binding.Entry, relayID4 []byte) *renewals.Group {
 	var hasRelayID bool
 	if w.key, hasRelayID = appendPathKey(w.key[:0], id, e, relayID4); !hasRelayID {
@@ -358,7 +361,7 @@ func (w *walker) addPath(id binding.LinkID, e *binding.Entry) int {
 	return i
 }
 
-// isFull reports whether some leases count for no relay.
+// isFull reports whether the census has reached maxPaths in one family. Some leases may then be assigned to no relay.
 func (c *census) isFull() bool { return max(len(c.paths), len(c.ipv4.paths)) == maxPaths }
 
 // addressesIn returns the relay addresses that are in a prefix, with their paths.

@@ -83,8 +83,8 @@ func (c *counter) run(ctx context.Context, ready <-chan struct{}) {
 	}
 }
 
-// getAtOnce returns a census of the view's leases, or nil if ctx ends first. The census may lack pools and renewals. Use getAtOnce if the caller
-// is waiting and needs the leases exactly as they are in this view.
+// getAtOnce returns a census of exactly the leases in the given view, or nil if ctx ends first. If the newest census does not match the view, getAtOnce
+// counts the leases without pauses. The result may lack the data about pools and renewals. Use getAtOnce only for a caller that is waiting.
 func (c *counter) getAtOnce(ctx context.Context, view *store.View) *census {
 	c.mu.Lock()
 	have := c.newest

@@ -25,7 +25,7 @@ type relay struct {
 	prefixes []netip.Prefix
 	links    []binding.LinkID // the links of its leases
 
-	entry     *config.Relay         // its own entry in the policy, or nil
+	entry     *config.Relay         // the policy entry that names this relay, or nil
 	group     *config.Relay         // the policy entry that allows this relay as part of a group of addresses (see IsGroup), or nil
 	certified *adminv1.Requestor    // the node's record that has the relay's newest certificate, or nil
 	noRoute   []*adminv1.RelayQuery // for each node that has lost its route to the relay, the relay's last query at that node
@@ -43,14 +43,14 @@ type joinedRelays struct {
 	known   map[*config.Relay]*relay   // for each policy entry that names one relay, that relay if it has asked
 	owners  map[string]string          // relay names by relay-id
 	members map[*config.Relay][]*relay // for each group entry of the policy, the relays in it that have asked and have no entry of their own
-	askers  map[selector][]*relay      // for each selector, the relays that used it in their newest round of queries
-	byLink  map[netip.Prefix]string    // see relaysByLink
+	askers  map[selector][]*relay      // for each selector (what a query asks for), the relays that used it in their newest round of queries
+	byLink  map[netip.Prefix]string    // the cached result of relaysByLink
 
-	hasAsked map[netip.Addr]bool // the members of groups
+	hasAsked map[netip.Addr]bool // the addresses of all relays in the field members
 
 	anyAsked bool // whether a relay has asked, from an address in an entry of the policy
 	declined declinedPools
-	claimed  *claims // the leases of all relays that are not groups; see onlyAllows
+	claimed  *claims // the leases of all relays that are not groups; onlyAllows computes this on first use
 }
 
 func joinRelays(r *roster, m queryRecords, c *census, now time.Time) *joinedRelays {
@@ -158,8 +158,10 @@ func queriesOfFamily(queries []*adminv1.RelayQuery, ipv4 bool) []*adminv1.RelayQ
 	return slices.DeleteFunc(slices.Clone(queries), other)
 }
 
-// onlyAllows reports whether an entry of the policy only allows addresses, and is not a relay itself. That is true of a group whose members have
-// asked, and of a group without leases of its own. But until any relay has asked, a group represents the relays that are expected.
+// onlyAllows reports whether a policy entry only allows addresses to ask, and should not be treated as a relay itself. Only a group entry (see IsGroup)
+// can be such an entry. The result is true if a member of the group has asked, or if the group has no leases except those of other relays.
+//
+// The result is false until the first relay has asked. Until then, a group represents the relays that are expected.
 func (j *joinedRelays) onlyAllows(entry *config.Relay) bool {
 	if !j.anyAsked || !entry.IsGroup() {
 		return false
@@ -180,11 +182,11 @@ func (j *joinedRelays) onlyAllows(entry *config.Relay) bool {
 	return j.claimed.cover(x, j.census)
 }
 
-// unaskedRelay returns the relay for an entry of the policy. Its leases are matched without the help of any query.
+// unaskedRelay builds a relay from a policy entry alone. It finds the relay's leases without using any recorded query.
 func (j *joinedRelays) unaskedRelay(entry *config.Relay) *relay {
 	x := configuredRelay(entry)
 	if j.matchLeases(x); entry.IsGroup() {
-		x.prefixes = nil // an address in it is a relay of its own
+		x.prefixes = nil // a group has no addresses of its own, because each address in it is a separate relay
 	}
 	return x
 }
@@ -274,7 +276,7 @@ func (j *joinedRelays) named(name string) []*relay {
 		if j.known[r] != nil {
 			continue
 		}
-		// The name of a group finds all its leases, whichever of its members have asked.
+		// Asking for a group by its name must find all leases of the group, including those of members that have not sent a query.
 		x := j.rehearsedRelay(r)
 		isRelay := name == r.Name || !j.onlyAllows(r)
 		if len(x.Problems) > 0 || isRelay && (len(j.members[r]) == 0 || !claimsOf(j.members[r]).cover(x, j.census)) {
@@ -292,7 +294,8 @@ func (j *joinedRelays) named(name string) []*relay {
 	return all
 }
 
-// list returns the messages about the named relays. Relays with problems come first. Strangers, which the policy does not allow, come last.
+// list returns an adminv1.Relay for each relay that matches the name, or for all relays if the name is empty. Relays with problems come first. Strangers,
+// which the policy does not allow, come last.
 func (j *joinedRelays) list(name string) (out []*adminv1.Relay) {
 	for _, x := range j.named(name) {
 		if name != "" {

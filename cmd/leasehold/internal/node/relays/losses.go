@@ -22,7 +22,8 @@ type policyJudge struct {
 	answersIPv4 bool
 }
 
-// Leases returns the judge for changes of the policy. It returns nil if the node has not caught up or cannot count all leases, or if ctx ends.
+// Leases returns the lease counts with which package policy checks the effects of a policy change. It returns nil in three cases: the node has not caught
+// up with the log, the node cannot count all leases, or ctx ends.
 func (s *Service) Leases(ctx context.Context) policy.Leases {
 	if _, caughtUp := s.config.Node.Fresh(); !caughtUp {
 		return nil
@@ -35,8 +36,8 @@ func (s *Service) Leases(ctx context.Context) policy.Leases {
 	return nil
 }
 
-// Losses implements policy.Leases. The old policy decides which leases belong to a relay. The relay's entry in the next policy decides how it asks.
-// If the next policy has no entry with that name, the old entry is used.
+// Losses implements policy.Leases. The old policy decides which leases belong to a relay. The relay's entry in the new policy (next) decides which query
+// the relay is assumed to send. If the new policy has no entry with the relay's name, the old entry is used.
 func (c policyJudge) Losses(old, next policy.Rules) (out []policy.Loss) {
 	join := func(r policy.Rules) *joinedRelays {
 		return joinRelays(newRoster(r.Policy, r.Requestors, c.answersIPv4), queryRecords{}, c.census, time.Now())
@@ -68,14 +69,15 @@ func (c policyJudge) Losses(old, next policy.Rules) (out []policy.Loss) {
 		out = append(out, found...)
 	}
 	for i := range next.Relays {
-		if entry := &next.Relays[i]; entries[entry.Name] != nil { // a new entry may have been part of a group, or have been renamed
+		// Also check the entries with new names. Under the old policy, such a relay may have been part of a group, or may have had another name.
+		if entry := &next.Relays[i]; entries[entry.Name] != nil {
 			out = append(out, compare(entry, entry)...)
 		}
 	}
 	return out
 }
 
-// countLost counts the leases that a relay gets in the first rehearsal, but not in the second.
+// countLost counts the leases that a relay gets in the rehearsal under the old policy (was), but not in the one under the new policy (will).
 func (c *census) countLost(was, will *family) (leases uint64) {
 	for _, p := range was.parts(c) {
 		_, lacked := was.missingParts[p]
@@ -86,7 +88,8 @@ func (c *census) countLost(was, will *family) (leases uint64) {
 	return leases
 }
 
-// losesNeededAddress reports whether a relay's next entry drops an address that appears in the relay's leases, or drops all IPv4 addresses.
+// losesNeededAddress compares a relay's old policy entry with its new entry (next). It reports whether the new entry drops an IPv6 address that appears in
+// leases, or drops all of the relay's IPv4 addresses.
 func (c *census) losesNeededAddress(entry, next *config.Relay) bool {
 	isIPv4 := func(p netip.Prefix) bool { return p.Addr().Is4() }
 	return slices.ContainsFunc(entry.Prefixes(), func(p netip.Prefix) bool {
@@ -97,8 +100,8 @@ func (c *census) losesNeededAddress(entry, next *config.Relay) bool {
 	})
 }
 
-// Behind implements policy.Leases. DHCPv4 servers do not store a relay's address, so an IPv4 relay has the leases of the link that its
-// address selects.
+// Behind implements policy.Leases. DHCPv4 servers do not store a relay's address with a lease. So for an IPv4 address, Behind counts all leases on the
+// link that this address selects.
 func (c *census) Behind(prefix netip.Prefix, refused func(netip.Addr) bool) (leases uint64) {
 	if a := prefix.Addr(); a.Is4() && refused(a) {
 		for _, id := range c.ipv4.selectedLinks(a) {
@@ -119,7 +122,7 @@ func (c *census) Behind(prefix netip.Prefix, refused func(netip.Addr) bool) (lea
 // Hidden implements policy.Leases.
 func (c *census) Hidden(who *adminv1.AnsweredRequestor, old, next *leasequery.Restriction) (all, own uint64, links []string) {
 	c = c.ofFamily(who.GetIpv4())
-	from, _ := netip.ParseAddr(who.GetAddress()) // a node wrote it
+	from, _ := netip.ParseAddr(who.GetAddress()) // the error is ignored, because a node has formatted this address
 	sightOf := func(r *leasequery.Restriction) func(part) bool {
 		judge, _ := bulk.Rehearse(leasequery.Rehearsal{Requestor: &leasequery.Requestor{Restricted: r}, From: from, Type: dhcpv6.QueryByAddress}, c.isIPv4)
 		return func(p part) (isPermitted bool) {

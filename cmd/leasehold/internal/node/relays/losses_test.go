@@ -16,7 +16,8 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// twoLinks counts 3 leases on the link 1 and 2 on the link 2, in each family. Those of IPv6 have come through 3fff::7, with the relay-id 000201.
+// twoLinks returns a census with 3 leases on link 1 and 2 leases on link 2, in each address family. The IPv6 leases came through the relay 3fff::7, which
+// has the relay-id 000201.
 func twoLinks(t *testing.T) *census {
 	var six, four []binding.Change
 	for link, leases := range []int{1: 3, 2: 2} {

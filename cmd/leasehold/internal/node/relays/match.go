@@ -32,18 +32,20 @@ func selectorOf(q *adminv1.RelayQuery) selector {
 
 // family holds a relay's queries and leases in one protocol, DHCPv6 or DHCPv4. Each list of queries is sorted, the newest first.
 type family struct {
-	queries    []*adminv1.RelayQuery
-	listings   []*adminv1.RelayQuery // bulk queries by relay-id, by link-address or for all leases; without any, the queries for changes
+	queries []*adminv1.RelayQuery
+	// listings has the bulk queries by relay-id, by link-address or for all leases. If the relay has sent no such query, listings has its subscriptions
+	// and its queries for changes.
+	listings   []*adminv1.RelayQuery
 	round      []*adminv1.RelayQuery // the newest entries of listings, as long as they follow each other within roundGap
 	subscribed bool
 
-	paths      []int            // the paths of the relay's leases
+	paths      []int            // the paths of the relay's leases, as indexes into census.paths
 	wholeLinks []binding.LinkID // on these links, the leases without relay data also belong to the relay
 	byLinks    bool             // true if the leases were matched only by the relay's links, which other relays may share
 	certain    bool             // true if the policy or the relay data proves that the leases are this relay's
-	missing    uint64           // the leases that its rehearsal lacks
+	missing    uint64           // how many of the relay's leases its rehearsed query would not get
 
-	missingParts map[part]bool // the parts that the rehearsal lacks; true if a stanza hides the part
+	missingParts map[part]bool // the parts that the rehearsed query would not get; the value is true if a stanza hides the part
 }
 
 // classifyQueries fills in the queries, listings and round of each family of a relay.
@@ -145,8 +147,11 @@ func (x *relay) ownPaths(c *census, configured, asked []byte) (paths []int, by s
 	return through, diagnose.ByAddress, true
 }
 
-// pathsWithoutID returns the paths from a time when a relay did not send its relay-id. Such a path goes through one of the relay's addresses. Or it
-// shares a link with one of the relay's other paths (withID), and goes through no other relay of the policy.
+// pathsWithoutID returns the relay's paths that have no relay-id. Their leases are from a time when the relay did not send its relay-id. The parameter
+// withID has the relay's paths that do have the id. A path without an id belongs to the relay in two cases:
+//
+//   - It goes through one of the relay's addresses.
+//   - It is on the same link as a path in withID, and goes through no other relay of the policy.
 func (x *relay) pathsWithoutID(r *roster, c *census, withID []int) []int {
 	isOtherRelay := func(a netip.Addr) bool {
 		entry, ok := r.byAddress.Lookup(a)
@@ -169,10 +174,11 @@ func (x *relay) pathsWithoutID(r *roster, c *census, withID []int) []int {
 	return slices.DeleteFunc(slices.Compact(paths), func(i int) bool { return c.index().relayID[i] != "" })
 }
 
-// matchFamily finds the relay's leases in one address family, and adds their counts to x. It uses ownPaths. If that finds no leases, it uses the
-// links that the relay asks for. For DHCPv4 it then also uses the links that contain an address of the relay: IPv4 leases do not store their relay's
-// address, but a relay has an address (giaddr) on each of its links. Two relays on one link can be distinguished only if the policy gives the other
-// relay a relay-id.
+// matchFamily finds the relay's leases in one address family, and adds their counts to x. It first tries ownPaths. If ownPaths finds no leases,
+// matchFamily takes the leases on the links that the relay asks for.
+//
+// For DHCPv4 it then also takes the links that contain an address of the relay. IPv4 leases do not store their relay's address, but a relay has an address
+// (giaddr) on each of its links. If another relay is on the same link, its leases are left out only if the policy has its relay-id.
 func (x *relay) matchFamily(r *roster, c *census, ipv4 bool, f *family, configured, asked []byte) {
 	paths, by, certain := x.ownPaths(c, configured, asked)
 	if by == diagnose.ByRelayID && len(paths) > 0 && !ipv4 {
@@ -219,7 +225,7 @@ func (x *relay) matchFamily(r *roster, c *census, ipv4 bool, f *family, configur
 	}
 }
 
-// linksAt returns the links that contain an address or a prefix of a relay, or are inside that prefix.
+// linksAt returns the links that contain the first address of p, and the links with leases that lie inside p. The prefix p is from a relay's addresses.
 func (c *census) linksAt(p netip.Prefix) []binding.LinkID {
 	links := slices.Collect(c.table.Containing(p.Addr()))
 	for _, inside := range c.index().links.Subnets(p) {
@@ -232,7 +238,7 @@ func (c *census) linksAt(p netip.Prefix) []binding.LinkID {
 type pathIndex struct {
 	once    sync.Once
 	onLink  map[binding.LinkID][]int
-	relayID []string                     // by path; if a path has several relay-ids, any one
+	relayID []string                     // the relay-id of each path, by path index; for a path with several relay-ids, any one of them
 	links   bart.Table[[]binding.LinkID] // the links that have leases, by their prefixes
 }
 

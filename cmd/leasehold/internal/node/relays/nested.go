@@ -9,10 +9,11 @@ import (
 	"github.com/leasehold/leasehold/fsm/store"
 )
 
-// nestedCount counts the delegated prefixes that lie inside another client's prefix. Kea 3 gives such prefixes after delegated-len has changed.
-// Prefixes of different sources do not count, because a router may delegate parts of its own prefix.
+// nestedCount counts the delegated prefixes that lie inside another client's prefix. Kea 3 delegates such prefixes after its setting delegated-len has
+// changed. The two prefixes must be from the same source. With different sources the nesting may be correct, because a router may delegate parts of its
+// own prefix.
 type nestedCount struct {
-	lengths []int // of the view's delegated prefixes, ascending
+	lengths []int // the lengths of the delegated prefixes in the view, ascending
 	leases  uint64
 	links   []string
 }

@@ -12,10 +12,14 @@ import (
 	"github.com/leasehold/leasehold/protocol/querylog"
 )
 
-// A failed query is usually forgotten when any node restarts, because the relay may have got its answer from that node. But nodes also restart after
-// an outage, and just then the operator must learn which relays were sent away. So a query that was sent away stays outstanding until its node has
-// seen the record of a later answer. The same holds for a query that the policy has refused, or that has found nothing: every node would give that
-// answer.
+// A failed query usually stops being a problem when any node restarts. The relay may have got its answer from that node, and the restart has erased the
+// record of the answer.
+//
+// An "outstanding" query is an exception: it remains a problem until its node has seen the record of a later answer. There are two kinds:
+//
+//   - The node ended the query or the connection without the whole answer. Nodes also restart after an outage, and exactly then the operator
+//     must learn which relays got no answer.
+//   - The policy refused the query, or the query found nothing. Every other node would have given the same answer.
 
 // isOutstanding reports whether this node has sent a relay away without its whole answer, and knows of no answer since.
 func isOutstanding(o *querylog.Outcome) bool {

@@ -15,9 +15,9 @@ const (
 
 // pacer makes a count give way to queries.
 type pacer struct {
-	hurries        bool          // it does not rest
-	awaited        *atomic.Int32 // the count does not rest while this is above 0; may be nil
-	step           time.Time     // when the present step began
+	hurries        bool          // if true, the count never pauses
+	awaited        *atomic.Int32 // the number of commands that wait for the count; while it is above 0, the count does not pause; may be nil
+	step           time.Time     // when the current period of work began
 	worked, rested time.Duration
 }
 

@@ -67,12 +67,18 @@ func withoutCustomerData(q *adminv1.RelayQuery) *adminv1.RelayQuery {
 func (j *joinedRelays) problemOfQuery(x *relay, q *adminv1.RelayQuery, all []*adminv1.RelayQuery) (adminv1.RelayProblem_Kind, int64) {
 	age, end := j.now.Sub(time.UnixMilli(q.GetLastMs())), q.GetEnd()
 	gotLeaseList := end == adminv1.RelayQuery_COMPLETE && q.GetLeases() > 0 && diagnose.ListsLeases(q)
-	isNewInPolicy := q.GetStranger() && j.roster.stanzaOf(q.GetFrom(), "") != nil // without a stanza for its address, a relay is known only by its certificate
+	// The relay was a stranger when it sent q, and the policy has since got a stanza for its address. A relay that is allowed only by its certificate has
+	// no such stanza, and does not count as new.
+	isNewInPolicy := q.GetStranger() && j.roster.stanzaOf(q.GetFrom(), "") != nil
 	switch {
 	case x.Stranger && q.GetStranger() && age < maxProblemAge && (x.Leases > 0 || age < maxTransientAge):
 		return adminv1.RelayProblem_STRANGER, q.GetFirstMs()
-	case x.Stranger && q.GetOutstanding() && end == adminv1.RelayQuery_CUT_OFF && age < maxProblemAge && len(j.roster.certificates) > 0: // a starting node closes before it sees the certificate
-	case x.Stranger, isNewInPolicy && (x.Leases == 0 || q.GetKind() == adminv1.RelayQuery_UDP): // the relay lacks nothing, or asks again by itself
+	// A starting node closes a connection before it sees the certificate. So this stranger may be a relay that the policy allows by its certificate, and
+	// its failure is examined below.
+	case x.Stranger && q.GetOutstanding() && end == adminv1.RelayQuery_CUT_OFF && age < maxProblemAge && len(j.roster.certificates) > 0:
+	// Report no problem for other strangers. A relay that is new in the policy has no problem either if it has no leases, or if it asked over UDP and so
+	// will ask again by itself.
+	case x.Stranger, isNewInPolicy && (x.Leases == 0 || q.GetKind() == adminv1.RelayQuery_UDP):
 		return 0, 0
 	case end == adminv1.RelayQuery_RUNNING:
 		return j.problemOfSubscription(q, all)
@@ -103,10 +109,10 @@ func isRefusedByPolicy(q *adminv1.RelayQuery) bool {
 	return q.GetEnd() == adminv1.RelayQuery_REFUSED && (q.GetStranger() || q.GetStatus() == dhcpv6.StatusNotAllowed.String())
 }
 
-// allows reports whether the policy would let a relay send a query now.
+// allows reports whether the current policy would allow the relay x to send the query q.
 func (j *joinedRelays) allows(x *relay, q *adminv1.RelayQuery) bool {
 	names := typeNames()
-	from, _ := netip.ParseAddr(q.GetFrom()) // a node wrote it
+	from, _ := netip.ParseAddr(q.GetFrom()) // the error is ignored, because a node has formatted this address
 	query := leasequery.Rehearsal{Requestor: j.stanzaFor(x, from), From: from, Type: dhcpv6.QueryType(max(slices.Index(names[:], q.GetType()), 0))}
 	needsTCP := q.GetKind() == adminv1.RelayQuery_UDP && !q.GetIpv4() && query.Type > dhcpv6.QueryByClientID
 	switch {
@@ -147,7 +153,9 @@ func failingSince(q *adminv1.RelayQuery, all []*adminv1.RelayQuery) int64 {
 	}
 	if q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION || slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool {
 		asksTheSame := q.GetType() == "" || o.GetType() == q.GetType()
-		if q.GetType() == diagnose.ByLink && diagnose.IsPartial(q) { // the relay's other queries may get complete answers
+		// After a partial answer for a link, only a complete answer with all leases of the same link counts. The relay's other queries may get complete
+		// answers during the same failure.
+		if q.GetType() == diagnose.ByLink && diagnose.IsPartial(q) {
 			asksTheSame = asksTheSame && o.GetValue() == q.GetValue() && !diagnose.AsksForChanges(o)
 		}
 		return asksTheSame && o.GetEnd() == adminv1.RelayQuery_COMPLETE && o.GetLastMs() >= q.GetFirstMs()

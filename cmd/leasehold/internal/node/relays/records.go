@@ -69,13 +69,13 @@ func queryOf(o *querylog.Outcome) *adminv1.RelayQuery {
 	return q
 }
 
-// typeNames has the names of the query types, by their numbers.
+// typeNames returns the names of the query types, indexed by the number of the type.
 func typeNames() [8]string {
 	return [...]string{dhcpv6.QueryByAddress: diagnose.ByAddress, dhcpv6.QueryByClientID: diagnose.ByClientID, dhcpv6.QueryByRelayID: diagnose.ByRelayID,
 		dhcpv6.QueryByLinkAddress: diagnose.ByLink, dhcpv6.QueryByRemoteID: diagnose.ByRemoteID, leasequery.QueryByMAC: diagnose.ByMAC, leasequery.QueryForAll: diagnose.ForAll}
 }
 
-// nameOfType returns "" for an unknown type.
+// nameOfType returns the name of a query type, or "" if the type is unknown.
 func nameOfType(t dhcpv6.QueryType) string {
 	if names := typeNames(); int(t) < len(names) {
 		return names[t]

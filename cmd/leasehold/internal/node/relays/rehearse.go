@@ -15,18 +15,19 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// A rehearsal works out what a relay would get now. No query or rule can distinguish the leases of one path, so the engine judges one lease of each
-// path. That needs no walk over all leases, and a change of the policy counts at once.
+// A rehearsal simulates a relay's query, to find out which leases the relay would get if it asked now. Every query and every access rule treats all leases
+// of one path (see relayPath) alike. So the query engine is asked about only one sample lease of each path. A rehearsal therefore does not read all
+// leases, and shows the effect of a policy change at once.
 
 // part is a set of leases that an answer contains completely or not at all. It is either one path, or the leases without relay data on one link.
 type part struct {
 	link binding.LinkID
-	path int // noPath: without relay data
+	path int // an index into census.paths, or noPath for the link's leases without relay data
 }
 
 const noPath = -1
 
-// parts returns the relay's leases in this family.
+// parts returns the parts that make up the relay's leases in this family.
 func (f *family) parts(c *census) (all []part) {
 	for _, i := range f.paths {
 		all = append(all, part{c.paths[i].link, i})
@@ -46,7 +47,7 @@ func (c *census) leasesIn(p part) uint64 {
 	return c.paths[p.path].leases
 }
 
-// judge asks the engine about the leases of a part.
+// judge passes a sample lease of the part p to the query engine. It reports whether the query selects the part, and whether the stanza permits it.
 func (c *census) judge(judge leasequery.Judge, p part) (isSelected, isPermitted bool) {
 	e := binding.Entry{Prefix: netip.PrefixFrom(netip.IPv6Unspecified(), 128)}
 	if c.isIPv4 {
@@ -58,7 +59,8 @@ func (c *census) judge(judge leasequery.Judge, p part) (isSelected, isPermitted 
 	return judge(c.table.Prefixes(p.link), &e)
 }
 
-// rehearse fills in the rehearsals of a relay whose leases are matched. It adds a problem for each rehearsal that lacks leases.
+// rehearse simulates the queries of the relay x, and stores the results in x.Rehearsals. It adds a problem for each query that would not get all of the
+// relay's leases. Call matchLeases first.
 func (j *joinedRelays) rehearse(x *relay) {
 	if j.census == nil || j.census.isFull() {
 		return
@@ -85,10 +87,12 @@ func limits(stanza *leasequery.Requestor) bool {
 	return stanza == nil || stanza.Restricted != nil || len(stanza.QueryTypes) > 0
 }
 
-// rehearseFamily rehearses from each address of the relay. A lease is missing if the query from any of these addresses would not get it.
+// rehearseFamily simulates a query from each address of the relay, in the family with index n. A lease counts as missing if at least one of these queries
+// would not get it.
 func (j *joinedRelays) rehearseFamily(x *relay, c *census, n int) *adminv1.Rehearsal {
 	own := x.families[n].parts(c)
-	out, missing, worst := &adminv1.Rehearsal{Ipv4: c.isIPv4}, map[part]bool{}, -1 // missing is true for a hidden part
+	// The map missing has the parts that a query would not get. The value is true if a stanza hides the part.
+	out, missing, worst := &adminv1.Rehearsal{Ipv4: c.isIPv4}, map[part]bool{}, -1
 	for _, from := range j.addressesOf(x, c) {
 		asker, asked, stanza := x, own, j.stanzaFor(x, from)
 		if x.isGroup() && limits(stanza) { // each address of the group is a relay, and needs only its own leases
@@ -147,8 +151,8 @@ func (j *joinedRelays) findMissing(c *census, query leasequery.Rehearsal, asked 
 	return missing, refusal
 }
 
-// addressesOf returns the addresses from which a relay asks in one family. From a prefix, it uses the addresses that appear in leases or queries.
-// DHCPv6 queries come from IPv4 addresses only if the relay has no IPv6 address.
+// addressesOf returns the addresses from which a relay sends its queries in the family of the census c. If the relay has a whole prefix, addressesOf takes
+// from it the addresses that appear in leases or queries. For DHCPv6, it returns IPv4 addresses only if the relay has no IPv6 address.
 func (j *joinedRelays) addressesOf(x *relay, c *census) (all []netip.Addr) {
 	prefixes := x.askingPrefixes()
 	hasIPv6 := slices.ContainsFunc(prefixes, isIPv6)
@@ -160,7 +164,7 @@ func (j *joinedRelays) addressesOf(x *relay, c *census) (all []netip.Addr) {
 		for _, s := range c.addressesIn(p) {
 			all = append(all, s.address)
 		}
-		if c.isIPv4 && x.isGroup() { // leases show no IPv4 relay, but each link has a relay
+		if c.isIPv4 && x.isGroup() { // IPv4 leases do not store their relay's address, so assume a relay at the first host address of each link
 			for link := range c.index().links.Subnets(p) {
 				all = append(all, link.Addr().Next())
 			}
@@ -181,14 +185,14 @@ func (j *joinedRelays) addressesOf(x *relay, c *census) (all []netip.Addr) {
 	})
 }
 
-// stanzaFor returns the stanza that gives a relay its rights at an address, or nil. Which certificate a relay has is known only after a query.
-// Until then, a stanza for certificates counts if it has the relay's name.
+// stanzaFor returns the stanza that applies when the relay x asks from the given address, or nil. A stanza may match by certificate, but a relay's
+// certificate is known only after a query. Until then, the relay is assumed to have a certificate of the stanza with the relay's name.
 func (j *joinedRelays) stanzaFor(x *relay, from netip.Addr) *leasequery.Requestor {
 	return j.roster.stanzaOf(from.String(), cmp.Or(x.certified.GetCertificate(), j.roster.certificates[x.Name]))
 }
 
-// chooseQuery returns the query that a relay needs for its leases. A relay with a relay-id is assumed to ask by it. For other
-// relays, any allowed query type counts.
+// chooseQuery returns the query that a relay is assumed to send to get its leases. A relay with a relay-id is assumed to ask by that id. For other relays,
+// chooseQuery picks a query type that the stanza allows.
 func (j *joinedRelays) chooseQuery(x *relay, c *census, n int, stanza *leasequery.Requestor) leasequery.Rehearsal {
 	f, id := &x.families[n], x.policyRelayID()
 	isInLeases := func(ipv4 bool) bool { return len(j.census.ofFamily(ipv4).byRelayID[string(id)]) > 0 }

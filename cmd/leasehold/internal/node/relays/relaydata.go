@@ -10,14 +10,15 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// freshLeases is how many of a link's newest leases must lack relay data. Single clients may reach the DHCP server without a relay.
+// freshLeases is how many of a link's newest leases must lack relay data before the link is reported. One such lease is not enough, because single clients
+// may reach the DHCP server without a relay.
 const freshLeases = 3
 
 // relayDataAges holds the times that show whether the newest leases of a link have relay data.
 type relayDataAges struct {
 	newestWith    binding.Time
-	newestWithout [freshLeases]binding.Time // ascending
-	source        uint16                    // of the newest lease without relay data
+	newestWithout [freshLeases]binding.Time // the transaction times of the newest leases without relay data, ascending
+	source        uint16                    // the source of the newest lease without relay data
 	lacksPrefixes bool                      // whether some delegated prefix has no relay data
 }
 
@@ -36,7 +37,7 @@ func (on *linkCount) freshLeasesLackRelayData() bool {
 	return on.withoutRelayData == on.leases || on.newestWithout[0] > on.newestWith
 }
 
-// findLinksWithoutRelayData returns the links whose newest leases have no relay data, although a relay needs it.
+// findLinksWithoutRelayData returns the links whose newest leases have no relay data. It returns only links on which a relay needs that data.
 func (j *joinedRelays) findLinksWithoutRelayData() (out []*adminv1.LinkWithoutRelayData) {
 	if j.census == nil {
 		return nil
@@ -51,7 +52,8 @@ func (j *joinedRelays) findLinksWithoutRelayData() (out []*adminv1.LinkWithoutRe
 			}
 			source, relay := c.sourceNames[on.source], j.roster.relayOn(c.table.Prefixes(id))
 			var isNeeded bool
-			if c.isIPv4 { // many relays send no option 82, and ask by address
+			// Many DHCPv4 relays send no option 82, and ask by address. So relay data is needed only by a relay that has a relay-id in the policy.
+			if c.isIPv4 {
 				isNeeded = slices.ContainsFunc(c.index().onLink[id], func(path int) bool { return j.roster.owners[c.index().relayID[path]] != "" })
 				if relay != nil && !j.hasUnusedRelayID(relay) {
 					relay = nil
@@ -61,7 +63,9 @@ func (j *joinedRelays) findLinksWithoutRelayData() (out []*adminv1.LinkWithoutRe
 				if relay == nil && anyWithoutLeases >= 0 {
 					relay = &j.roster.relays[anyWithoutLeases]
 				}
-				if mayBeLocal := !on.lacksPrefixes && c.withoutRelayData[source] < c.sources[source]; mayBeLocal { // such as the server's own LAN
+				// A link may have no relay at all, such as the DHCP server's own LAN. Assume this if no delegated prefix on the link lacks relay data, and
+				// the source has other leases with relay data.
+				if mayBeLocal := !on.lacksPrefixes && c.withoutRelayData[source] < c.sources[source]; mayBeLocal {
 					relay = nil
 				}
 			}
@@ -83,8 +87,8 @@ func (j *joinedRelays) hasUnusedRelayID(r *config.Relay) bool {
 	return id != "" && len(j.census.byRelayID[id])+len(j.census.ipv4.byRelayID[id]) == 0
 }
 
-// relayOn returns a relay that has an address on a link, or nil. Only single addresses in the policy count, because a prefix does not show where a
-// relay is.
+// relayOn returns a relay of the policy that has an address on the link, or nil. It ignores whole prefixes in the policy, because a prefix does not show
+// where a relay is.
 func (r *roster) relayOn(link []netip.Prefix) *config.Relay {
 	for _, prefix := range link {
 		for inside, relay := range r.byAddress.Subnets(prefix) {

@@ -16,7 +16,8 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// warningsAbout returns the ids of the warnings about leases on the link 2001:db8:1::/64, with one relay in the policy.
+// warningsAbout stores the given leases on the link 2001:db8:1::/64, with a policy that has only the given relay. It returns the ids of the resulting
+// warnings, concatenated.
 func warningsAbout(t *testing.T, relay config.Relay, leases ...binding.Binding) (ids string) {
 	link := &binding.Link{Label: "l", Names: []string{"1"}, Prefixes: []netip.Prefix{netip.MustParsePrefix("2001:db8:1::/64")}}
 	changes := []binding.Change{{Event: binding.DefineLink, Link: link}}
@@ -45,7 +46,7 @@ func TestFreshLeasesWithoutRelayData(t *testing.T) {
 	withID, onLink := config.Relay{Name: "bng", Addresses: []string{"3fff::1"}, RelayID: "000201"}, config.Relay{Name: "bng", Addresses: []string{"2001:db8:1::1"}}
 	for _, tc := range []struct {
 		relay  config.Relay
-		leases string // the oldest first: r has relay data
+		leases string // one character for each lease, the oldest first: "r" has relay data, and "-" has none
 		want   string
 	}{
 		{withID, "-", diagnose.LeasesNoRelayData},
@@ -53,7 +54,7 @@ func TestFreshLeasesWithoutRelayData(t *testing.T) {
 		{elsewhere, "----", ""}, // nothing says that the link has a relay
 		{elsewhere, "rr---", diagnose.LeasesNoRelayData},
 		{withID, "rr--", ""},
-		{withID, "----r", ""}, // the cause is mended
+		{withID, "----r", ""}, // the newest lease has relay data, so the cause has been fixed
 	} {
 		var leases []binding.Binding
 		for i, has := range tc.leases {

@@ -32,7 +32,7 @@ const (
 type renewalCount struct {
 	pacer
 	view     *store.View
-	tracker  *renewals.Tracker // nil: renewals are not counted
+	tracker  *renewals.Tracker // if nil, renewals are not counted
 	clients  uint64
 	complete map[string]binding.Time       // by source
 	lacks    map[string]bool               // by source: see LacksServer

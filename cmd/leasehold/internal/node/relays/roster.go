@@ -16,7 +16,7 @@ type roster struct {
 	byAddress     bart.Table[*config.Relay]
 	owners        map[string]string // relay names by relay-id
 	nobodyAllowed bool
-	certificates  map[string]string // by the name of a stanza that allows certificates: its first certificate name
+	certificates  map[string]string // maps the name of each stanza that allows certificates to the first certificate name in that stanza
 	answersIPv4   bool
 }
 

@@ -15,13 +15,14 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// Each check of a route opens a socket. So known routes are checked in turns, spread over a round that grows with their number.
+// Each check of a route opens a socket. So the known routes are not all checked at once. Each route is checked once in a period called a round. The round
+// gets longer with the number of routes, up to longestRouteRound.
 const (
 	routesPerSecond   = 8
 	longestRouteRound = 2 * time.Minute
 )
 
-// route is what the node knows of its way to a relay.
+// route says whether this node has, or ever had, an IP route to a relay.
 type route uint8
 
 const (
@@ -43,7 +44,7 @@ func (s *Service) checkRoutes(requestors []*adminv1.Requestor) {
 		if err != nil || !r.GetAllowed() || !diagnose.AskedItself(r.GetQueries()) {
 			continue
 		}
-		if state, ok := routes[a]; ok { // an address can have many records
+		if state, ok := routes[a]; ok { // this address was already handled for an earlier record
 			r.NoRoute = state == lostRoute
 			continue
 		}
@@ -64,7 +65,8 @@ func (s *Service) checkRoutes(requestors []*adminv1.Requestor) {
 	s.routes, s.routesChecked = routes, now
 }
 
-// hasTurn reports whether the moment that an address has in each round lies between last and now.
+// hasTurn reports whether the route to an address is due for a check. Each address has a fixed moment in every round, derived from a hash of the address.
+// The check is due if that moment lies between the previous check (last) and now.
 func hasTurn(address string, round time.Duration, last, now time.Time) bool {
 	if round == 0 {
 		return true
