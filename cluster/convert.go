@@ -42,7 +42,7 @@ func convertIfOld(cfg Config, log *slog.Logger) error {
 func checkFormat(dir string, log *slog.Logger) (isOld bool, err error) {
 	old := storage.CheckFormat(dir)
 	if !errors.Is(old, fsm.ErrOld) {
-		return false, nil // if the data is damaged, the node reports that later in its start, with the cure
+		return false, nil // if the data is damaged, a later step of the node's start reports the damage and how to repair it
 	}
 	id, st, err := storage.OpenReadOnly(dir, log)
 	if err != nil {

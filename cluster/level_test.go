@@ -53,8 +53,8 @@ func newAgeing(t *testing.T, old ...int) *ageing {
 	return c
 }
 
-// requireFloor checks that all running nodes stay at fsm.FloorLevel. It first gives the leader time to raise the level: it waits until the node with the
-// index "asks" has answered six more Describe calls.
+// requireFloor checks that all running nodes stay at fsm.FloorLevel. To give the leader time to raise the level, requireFloor first waits until one node
+// has answered six more Describe calls. The parameter "asks" is the index of that node.
 func (c *ageing) requireFloor(t *testing.T, asks int) {
 	t.Helper()
 	before := c.asked[asks].Load()

@@ -74,8 +74,8 @@ type StateMachine interface {
 	Ended() binding.Time
 	// Sources returns every source that has sent data.
 	Sources() []fsm.SourceState
-	// RaisedAt returns the index of the newest log entry that has raised the format level of a working cluster. The node should take a snapshot after that
-	// entry. The result is 0 if this process has applied no such entry.
+	// RaisedAt returns the index of the newest log entry that has raised the format level from fsm.FloorLevel or above. The node should take a snapshot
+	// after that entry. The result is 0 if this process has applied no such entry.
 	RaisedAt() uint64
 	// Level returns the format level that is active in the log.
 	Level() uint32

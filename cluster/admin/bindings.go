@@ -150,8 +150,8 @@ type lister struct {
 	sendProgress
 }
 
-// selectRelay limits the list to the leases behind the named relay. It then sends a first response, which tells the client that this node has selected the
-// relay by name.
+// selectRelay limits the list to the leases behind the named relay. It then sends a first response without bindings, which confirms to the client that this
+// node can select a relay by name.
 func (l *lister) selectRelay(name string, find FindRelayLeases) (err error) {
 	if find == nil {
 		return status.Error(codes.Unimplemented, "this node knows no relays by name")

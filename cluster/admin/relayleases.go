@@ -11,7 +11,7 @@ import (
 type RelayLeases struct {
 	Count uint64
 	Links []binding.LinkID // the links that have at least one of these leases, sorted
-	// Has reports whether an entry on a link is one of these leases. Only one goroutine at a time may call it.
+	// Has reports whether a lease on the given link belongs to the relay. Only one goroutine at a time may call Has.
 	Has func(binding.LinkID, *binding.Entry) bool
 }
 

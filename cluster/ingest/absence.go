@@ -16,15 +16,17 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// NoAgent is the value of MetricTroubled's label "reason" for a source that expects an agent, and has no connected one.
+// NoAgent is the value of MetricTroubled's label "reason" for a source that expects an agent, when no agent is connected.
 const NoAgent = "no-agent"
 
 // agentGrace is how long a source may have no agent before that is trouble: agents restart, and reconnect after a change of leaders.
 const agentGrace = 30 * time.Second
 
-// agentRestart is how long a source may have no agent before the reports list that as a problem. It applies only if this leader saw the agent disconnect.
-// Otherwise a change of leaders may be the cause, and agentGrace applies. The value is longer than systemd needs to restart an agent. It is shorter than
-// the time for which a source still counts as watched after its agent has stopped.
+// agentRestart is how long a source may have no agent before the reports list a problem. It applies only if this leader saw the agent disconnect. Otherwise
+// a change of leaders may be the cause, and agentGrace applies.
+//
+// The value is longer than systemd needs to restart an agent. It is shorter than store.VouchFor, so the problem is listed before the cluster stops
+// answering "no lease" for the source.
 const agentRestart = 3 * time.Second
 
 // absence records that a source has no connected agent.
@@ -70,8 +72,8 @@ func (s *Service) findAbsences() {
 	s.reports.miss(abandoned)
 }
 
-// silence says for how long no agent of a source has proved that the cluster has all its server's leases. These proofs are replicated to all nodes. So a
-// new leader knows at once for how long the agents have been gone.
+// silence is the age of a source's newest proof. With a proof, an agent confirms that the cluster has all leases of its server. Proofs are replicated to
+// all nodes, so a new leader knows at once how long the agents have been gone.
 type silence struct {
 	lasted      time.Duration
 	beganBefore bool // whether the silence began before this node became the leader

@@ -127,7 +127,7 @@ func TestACommandsListWipesNoSourceOfAnAgent(t *testing.T) {
 	refused("its server is in maintenance")
 
 	retire(t, n, "kea")
-	for range 2 { // the second list must work too: the first command must not be mistaken for an agent
+	for range 2 { // twice, to check that the first command is not mistaken for an agent
 		if list(&ingestv1.ResyncBegin{All: true}).acked(2); n.bindings() != 0 {
 			t.Errorf("%d bindings after an empty list for a retired source", n.bindings())
 		}
@@ -136,7 +136,7 @@ func TestACommandsListWipesNoSourceOfAnAgent(t *testing.T) {
 
 func TestNewLeaderKnowsOfAgentsThatWereGone(t *testing.T) {
 	for name, tc := range map[string]struct {
-		before, since time.Duration // the age of the newest proof while the node is a follower (before), and when it has become the leader (since)
+		before, since time.Duration // the age of the newest proof: "before" while the node is a follower, and "since" after it has become the leader
 		isListed      bool
 	}{
 		"it went with the leader":     {0, 8 * time.Second, false},

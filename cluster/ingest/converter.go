@@ -39,7 +39,7 @@ type converter struct {
 	packed  []byte // the same, packed
 	packer  *fsm.Packer
 
-	now   binding.Time // the cluster time, for boundAge; 0 until the feeder's newest resync has ended
+	now   binding.Time // the cluster time, which boundAge uses; 0 until the feeder's newest resync has ended
 	level fsm.Switches
 
 	refused    uint64      // bindings of a virtual network in the batch, which may not be stored

@@ -7,8 +7,8 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// Some feeders do not answer Look requests, so they cannot prove that they are up to date. For these feeders the leader estimates. A feeder counts as up
-// to date if it has a session, has completed a resync, and keeps up with its server.
+// A Look request asks a feeder to check its server, and to prove that the cluster has all leases. Some feeders do not answer these requests. The leader
+// assumes that such a feeder is up to date if it has a session, has completed a resync, and keeps up with its server.
 const (
 	reportLasts = 3 * time.Second // an IPv4 agent reports every second; without that it may be frozen, or cut off
 	maxLag      = 2 * time.Second // an agent keeps up if its oldest unacknowledged change has waited at most this long

@@ -42,7 +42,7 @@ type looks struct {
 
 	answeredAt  time.Time // when the newest answer came
 	provedAt    time.Time // when the newest answer with a proof came
-	unwrittenAt time.Time // when the newest look that found the lease file unwritten was sent; a later proof resets it to zero
+	unwrittenAt time.Time // when the leader sent the newest Look whose answer said that the server does not write its lease file; a later proof resets this to zero
 }
 
 // round is one Look and its answer.

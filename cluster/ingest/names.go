@@ -18,8 +18,8 @@ type serverName struct {
 	host    string // the name of the agent's host, if the session uses that of the server
 }
 
-// chooseName renames an agent's session after its DHCP server, if the hello has the server's name. The store accepts a new name only when a resync begins.
-// So chooseName does not rename a session that the store already knows under a different name.
+// chooseName gives an agent's session the name of its DHCP server, if the hello has that name. The store accepts a new name only when a resync begins. So
+// chooseName does not rename a session that the store already knows under a different name.
 func (l *localSession) chooseName(hello *ingestv1.Hello) {
 	s := l.service
 	if hello.GetServer() == "" || l.hello == "" || !ingestv1.OfAgent(l.session.Epoch) {

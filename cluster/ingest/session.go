@@ -291,8 +291,8 @@ func (l *localSession) entry(batch *ingestv1.RawBatch, sent time.Time) ([]byte, 
 func (l *localSession) begin(s fsm.Session, b *ingestv1.ResyncBegin) ([]byte, error) {
 	st := store.Statement{Agent: l.agent(), Memory: b.GetMemory(), Links: b.GetLinks(), All: b.GetAll(), Host: l.server.host,
 		IPv4: l.family == binding.IPv4, Copy: b.GetCopy()}
-	// A resync that is marked Once can end the doubt about a source. So a command's resync is not marked while an agent of the source is connected: that
-	// agent may be unable to keep up with its server, and the source must then stay in doubt.
+	// A resync with the flag Once can end the state "in doubt" of a source. A command's resync gets this flag only if no agent of the source is connected.
+	// A connected agent may be unable to keep up with its server, and then the source must stay in doubt.
 	st.Once = ingestv1.OfCommand(s.Epoch) && !l.service.local.hasAgent(s.Source)
 	return fsm.AppendStatementBegin(nil, s, st)
 }

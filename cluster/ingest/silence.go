@@ -36,8 +36,8 @@ type comparer interface {
 // partnerDown is Kea's name for the state in which a server of a pair serves alone.
 const partnerDown = "partner-down"
 
-// away reports whether a report says that the feeder cannot read its server. Feeders other than Leasehold's agent may omit the field Away. For such a
-// feeder, any text in the field Trouble has that meaning.
+// away reports whether a report says that the feeder cannot read its server. Feeders other than Leasehold's agent may omit the field Away. In that case,
+// away returns true if the field Trouble has any text.
 func away(r *ingestv1.Report) bool { return r.GetAway() || r.Away == nil && r.GetTrouble() != "" }
 
 // unpaired reports whether an agent's server is known to be in no pair. A server that is away reports no state, but stays in its pair.

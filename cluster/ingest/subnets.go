@@ -7,8 +7,8 @@ import (
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
-// subnetsGrace is how long the two servers of a pair may have different subnets before that is reported. An operator needs this time to change one server
-// after the other.
+// subnetsGrace is how long the two servers of a pair may have different subnets before the difference is reported. An operator needs this time to change
+// one server after the other.
 const subnetsGrace = 30 * time.Second
 
 // maxSubnetName limits the length of a reported subnet's name. It leaves room for the longest range of IPv6 addresses and a few words.
@@ -33,9 +33,8 @@ func takeSubnets(r *ingestv1.Report, now time.Time) subnets {
 	return s
 }
 
-// SubnetsBeyond returns the subnets, subnet ids and pools that this agent's server has, but its partner server does not have. The parameter other is the
-// report of the partner's agent. The result is nil for the report of any other agent. It is also nil if the subnets of either server have changed within
-// subnetsGrace.
+// SubnetsBeyond returns the subnets, subnet ids and pools that this agent's server has, but its partner server does not have. The result is nil if the
+// report "other" is not from the partner's agent, or if the subnets of either server have changed within subnetsGrace.
 func (r *Report) SubnetsBeyond(other *Report, now time.Time) (names []string) {
 	isKnown := func(x *Report) bool {
 		isWhole := !slices.ContainsFunc(x.Report.GetProblems(), func(p *ingestv1.Problem) bool { return p.GetCode() == ingestv1.ProblemSkipped })

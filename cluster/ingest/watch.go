@@ -27,8 +27,8 @@ func (l *localSession) describeWatch(v *store.View, r *proof.Record) {
 	if unwritten {
 		r.Unwritten = l.session.Epoch
 	}
-	// An agent answers a Look request only after the cluster has acknowledged the changes that the agent has found. So a recent batch also shows that the
-	// agent works.
+	// A recent batch also shows that the agent works. A busy agent may answer a Look request late, because it first waits until the cluster has
+	// acknowledged the changes that it has found.
 	lastBatch := time.Unix(0, l.progress.last.Load())
 	isHeard := min(time.Since(answeredAt), time.Since(lastBatch)) < heardWithin
 	isResyncing := !v.HasBegun(l.session.Source, l.session.Epoch) || v.Stating(l.session.Source, l.session.Epoch, openLong)

@@ -13,8 +13,8 @@ type arrivingSnapshot struct {
 	shown *atomic.Pointer[arrivingSnapshot]
 }
 
-// Read reads from the snapshot, and makes the progress visible to Transport.Arriving until the snapshot ends or a read fails. One of the two always
-// happens, because Raft reads on even if it refuses the snapshot.
+// Read reads from the snapshot, and makes the progress visible to Transport.Arriving. The end of the snapshot or a read error clears the progress. Raft
+// always reads that far, even if it refuses the snapshot.
 func (s *arrivingSnapshot) Read(b []byte) (int, error) {
 	s.shown.Store(s)
 	n, err := s.data.Read(b)

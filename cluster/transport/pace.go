@@ -43,7 +43,7 @@ type paced struct {
 	layer    *Layer
 	inbox    chan raft.RPC
 	arriving *atomic.Pointer[arrivingSnapshot]
-	known    uint64   // the last result above 0 of the function complete for a received message; only the method receive uses this field
+	known    uint64   // commit index of the last empty message that reported the leader's whole log as committed; only receive uses this field
 	pulses   sync.Map // maps each raft.ServerID to the channel that the method pulse returns
 }
 

@@ -47,9 +47,8 @@ type agentWait struct {
 	reported map[string]bool          // whether its agents have reported everything
 }
 
-// toAwaitOfAgents returns the state of a leader that waits for agents after a restore or a recovery. The leader waits for two kinds of sources. The first
-// are those in the map revived, which has the number of leases of each restored or recovered source. The second are the sources with leases that have run
-// out, or that will run out before an agent can connect.
+// toAwaitOfAgents returns what a new leader waits for after a restore or a recovery: the agents of the sources in the map "revived". That map has the
+// number of leases of each source. The leader also waits for the agents of sources whose leases have run out, or will run out before an agent can connect.
 func (s *sources) toAwaitOfAgents(now binding.Time, at time.Duration, revived map[string]uint64) awaited {
 	w := &agentWait{sources: s, began: at, now: now, lastEnded: s.lastEnded(), revived: revived, fed: s.newestBatches(),
 		seen: map[string]time.Duration{}, absent: map[string]time.Duration{}, reported: map[string]bool{}}

@@ -186,8 +186,8 @@ func TestWaitForEachSourceSeparately(t *testing.T) {
 	}
 }
 
-// TestWaitIsLongIfLeasesRanOut checks when an expired lease makes the leader wait long for agents. It does so only if the client may have renewed the
-// lease without the cluster's knowledge.
+// TestWaitIsLongIfLeasesRanOut checks that an expired lease makes the leader wait long for agents only if the client may have renewed the lease without the
+// cluster's knowledge.
 func TestWaitIsLongIfLeasesRanOut(t *testing.T) {
 	for _, tc := range []struct {
 		fed, ended, entry, now time.Duration // since the lease ran out: the source's newest batch, when a leader last ended leases, the newest entry, and when the next leader begins

@@ -23,9 +23,9 @@ func (l *Leader) raiseLevel(ctx context.Context) {
 	}
 }
 
-// reachFloor raises the format level of a new cluster to fsm.FloorLevel or higher. This ends the prologue of the log, and must happen before any other
-// entry is proposed. reachFloor chooses the highest level that all members can read. If a member does not answer, it chooses fsm.FloorLevel, which every
-// founding node can read. It returns false if the term ends first.
+// reachFloor raises the format level of a new cluster to fsm.FloorLevel or higher. This must happen before any other entry is proposed. reachFloor chooses
+// the highest level that all members can read. If a member does not answer, reachFloor chooses fsm.FloorLevel, which every founding node can read. The
+// result is false if the term ends first.
 func (t *term) reachFloor(ctx context.Context) bool {
 	for t.sm.Level() < fsm.FloorLevel {
 		if t.raiseOnce(ctx) == nil {

@@ -97,9 +97,9 @@ func (ro *Roster) unheard() (out []string) {
 	return out
 }
 
-// named selects from the list founded the nodes that were found at an address in cluster.join. A node may answer at such an address without being
-// identified, for example behind a load balancer. If that happens and no node was selected, named returns the whole list. The result "others" is true if
-// cluster.join has an address of a node other than this one.
+// named returns those nodes of the list "founded" that are at an address in cluster.join. A node may answer at such an address without being identified,
+// for example behind a load balancer. If that happens and no node matches, named returns the whole list. The result "others" is true if cluster.join has
+// the address of another node.
 func (ro *Roster) named(founded []clustered) (named []clustered, others bool) {
 	at, hidden := map[string]bool{}, false
 	for _, seed := range ro.discovery.Seeds() {
@@ -115,7 +115,7 @@ func (ro *Roster) named(founded []clustered) (named []clustered, others bool) {
 	return named, others
 }
 
-// claiming selects from the list founded the nodes whose cluster already has a member with this node's Raft address.
+// claiming returns those nodes of the list "founded" whose cluster already has a member with this node's Raft address.
 func (ro *Roster) claiming(ctx context.Context, founded []clustered) ([]clustered, error) {
 	claims, errs := map[string]bool{}, map[string]error{}
 	for _, s := range founded {

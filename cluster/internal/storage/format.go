@@ -61,9 +61,9 @@ func OpenReadOnly(dir string, logger *slog.Logger) (Identity, *Storage, error) {
 	return id, s, nil
 }
 
-// dropFirstEntry deletes log entry 1 if a snapshot includes that entry. Without entry 1, a leader must send an empty node the snapshot, and not the whole
-// log. This is needed because the log may begin with entries from below fsm.FloorLevel, which the empty node would refuse. Only an older release writes
-// such entries, so one call when the node starts is enough.
+// dropFirstEntry deletes log entry 1 if a snapshot includes that entry. This forces a leader to send the snapshot to an empty node, instead of the whole
+// log. The log may begin with entries from below fsm.FloorLevel, which the empty node would refuse. Only an older release writes such entries, so one call
+// when the node starts is enough.
 func (s *Storage) dropFirstEntry() error {
 	first, err := s.bolt.FirstIndex()
 	if err != nil {

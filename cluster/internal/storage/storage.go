@@ -187,11 +187,11 @@ func (s *Storage) beginReplay(snapshot uint64) error {
 	return nil
 }
 
-// SnapshotDue reports whether it is time for another snapshot. That is the case when the log has grown by three times the size of the newest snapshot, and
-// by at least minSnapshotLog. A growth by the parameter most, in octets, is always enough.
+// SnapshotDue reports whether it is time for another snapshot. A snapshot is due when the log has grown by three times the size of the newest snapshot, and
+// by at least minSnapshotLog. It is always due when the log has grown by "most" octets.
 //
-// A change takes about 24 octets in the log, and a lease takes about 27 octets in a snapshot. So after a kill, a node replays up to about three changes
-// for each lease. More snapshots would shorten the replay, but cost memory, time and disk writes.
+// A change takes about 24 octets in the log, and a lease takes about 27 octets in a snapshot. So after a kill, a node replays up to about three changes for
+// each lease. More snapshots would shorten the replay, but cost memory, time and disk writes.
 func (s *Storage) SnapshotDue(most int64) (bool, error) {
 	grown := s.log.bytes.Load()
 	if s.snapshots.damaged.Load() {
