@@ -26,7 +26,7 @@ const compareTimeout = 10 * time.Second
 type Leases interface {
 	// Losses compares two policies, and returns the relays that would get fewer of their leases under the new policy (next) than under the old one.
 	Losses(old, next Rules) []Loss
-	// Behind counts the leases that came through a relay address in the prefix. It counts only the addresses for which the function refused returns true.
+	// Behind counts the leases that came through a relay address in the prefix, but only for the addresses for which the function "refused" returns true.
 	Behind(prefix netip.Prefix, refused func(netip.Addr) bool) uint64
 	// Hidden counts the leases that a requestor sees under the restriction old, but not under next. A nil restriction allows everything. own is
 	// how many of these leases came through the requestor, or are on links that it has asked for. links lists the links of the hidden leases,
@@ -132,8 +132,8 @@ func shutsOut(was, next *leasequery.Policy, a netip.Addr) bool {
 	return before && !after
 }
 
-// compareByLeases examines the addresses of the changed stanzas. It adds an address or prefix to u.shutOut if the new policy would refuse it, and stored
-// leases came through it.
+// compareByLeases adds an address or prefix of a changed stanza to u.shutOut if two things are true: the new policy would refuse queries from that address,
+// and stored leases came through a relay at that address.
 func (u *usage) compareByLeases(was, next *leasequery.Policy, changes []policydoc.Change) {
 	refused := func(a netip.Addr) bool { return shutsOut(was, next, a) }
 	for _, c := range changes {

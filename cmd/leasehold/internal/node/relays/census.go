@@ -27,7 +27,7 @@ const maxPaths = 1 << 18
 type relayPath struct {
 	link   binding.LinkID
 	source string
-	relays []netip.Addr // the addresses of the relays on this path: source addresses and link-addresses
+	relays []netip.Addr // the addresses of these relays: the source address of the relayed message, and the link-addresses
 	leases uint64
 	oldest binding.Time // the oldest last-transaction time among these leases
 
@@ -106,8 +106,8 @@ func takeCensus(ctx context.Context, r *renewalCount) *census {
 		return nil
 	}
 	c.staleAt = r.tracker.FinishCount(r.view.Clock(), r.clients, r)
-	// If only one server of a pair has some leases, the census must be repeated soon. The view's change counter does not show when the partner gets these
-	// leases, or when an agent looks at its server.
+	// If some leases are at only one server of a pair, repeat the census soon. The count of such leases changes when the partner gets them, or when an
+	// agent checks its server. But neither event advances the view's change counter.
 	if c.unshared.hasAny || c.ipv4.unshared.hasAny {
 		c.staleAt = min(c.staleAt, r.view.Clock()+sharingTime/3)
 	}
@@ -273,7 +273,8 @@ func readRelayData(e *binding.Entry) (relayID4 []byte, relayed bool) {
 	return binding.SubOption(info, binding.SubOptionRelayID), len(e.Chain)+len(info) > 0
 }
 
-// appendPathKey appends to dst the key of a lease's path. The key consists of the link, the source, and the addresses and relay-ids of the relays.
+// appendPathKey appends to dst the key that identifies a lease's relayPath. The key consists of the link, the source, and the addresses and relay-ids of
+// the relays.
 func appendPathKey(dst []byte, id binding.LinkID, e *binding.Entry, relayID4 []byte) (key []byte, hasRelayID bool) {
 	sender := e.Chain.Sender().As16()
 	key = append(binary.BigEndian.AppendUint64(dst, uint64(id)<<16|uint64(e.Source)), sender[:]...)
@@ -308,8 +309,8 @@ func (w *walker) countInPool(id binding.LinkID, prefix netip.Prefix) {
 	}
 }
 
-// countOnPath adds a lease with relay data to the counts of its path, and creates the path if it is new. It returns the path's group for tracking
-// renewals. If the path is new and there are already maxPaths paths, it returns nil.
+// countOnPath adds a lease with relay data to the counts of its relayPath, and creates the path if it is new. It returns the group in which the path's
+// renewals are tracked. If the path is new and there are already maxPaths paths, countOnPath returns nil.
 func (w *walker) countOnPath(id binding.LinkID, e *binding.Entry, relayID4 []byte) *renewals.Group {
 	var hasRelayID bool
 	if w.key, hasRelayID = appendPathKey(w.key[:0], id, e, relayID4); !hasRelayID {

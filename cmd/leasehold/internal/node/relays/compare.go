@@ -106,7 +106,7 @@ func (j *joinedRelays) findUnasked(x *relay, f *family, c *census, answer *admin
 	if len(unasked) == 0 && f.asksAgain() {
 		unasked, uncertain = c.pathsOutside(f.paths, c.selectedBy(f.round)), true
 	}
-	// Ignore a path whose leases are all newer than the relay's newest query by link. The link may not have existed when the relay asked.
+	// Ignore a relayPath whose leases are all newer than the relay's newest query by link. The link may not have existed when the relay asked.
 	if newest := queries[0]; newest.GetType() == diagnose.ByLink {
 		unasked = slices.DeleteFunc(unasked, func(i int) bool { return int64(c.paths[i].oldest) > newest.GetLastMs() })
 	}
@@ -115,7 +115,7 @@ func (j *joinedRelays) findUnasked(x *relay, f *family, c *census, answer *admin
 		return
 	}
 	p := &adminv1.RelayProblem{Kind: adminv1.RelayProblem_UNASKED, SinceMs: q.GetLastMs(), Query: q, Leases: answer.GetMissing(), Uncertain: uncertain}
-	if q.GetType() == diagnose.ByLink { // the problem starts later, because the relay may still be sending queries for its other links
+	if q.GetType() == diagnose.ByLink { // date the problem later, because the relay may still be sending queries for its other links
 		p.SinceMs += roundGap.Milliseconds()
 	}
 	for _, i := range firstN(unasked, maxListed) {

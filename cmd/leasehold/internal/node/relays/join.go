@@ -46,7 +46,7 @@ type joinedRelays struct {
 	askers  map[selector][]*relay      // for each selector (what a query asks for), the relays that used it in their newest round of queries
 	byLink  map[netip.Prefix]string    // the cached result of relaysByLink
 
-	hasAsked map[netip.Addr]bool // the addresses of all relays in the field members
+	hasAsked map[netip.Addr]bool // the addresses of all relays in the map "members"
 
 	anyAsked bool // whether a relay has asked, from an address in an entry of the policy
 	declined declinedPools
@@ -158,10 +158,10 @@ func queriesOfFamily(queries []*adminv1.RelayQuery, ipv4 bool) []*adminv1.RelayQ
 	return slices.DeleteFunc(slices.Clone(queries), other)
 }
 
-// onlyAllows reports whether a policy entry only allows addresses to ask, and should not be treated as a relay itself. Only a group entry (see IsGroup)
-// can be such an entry. The result is true if a member of the group has asked, or if the group has no leases except those of other relays.
+// onlyAllows reports whether a policy entry only permits queries from its addresses, and must not be treated as a relay itself. This is true for a group
+// entry (see IsGroup) in two cases: a member of the group has asked, or all leases of the group belong to other relays.
 //
-// The result is false until the first relay has asked. Until then, a group represents the relays that are expected.
+// Until the first relay has asked, the result is always false, because a group then represents the relays that are expected.
 func (j *joinedRelays) onlyAllows(entry *config.Relay) bool {
 	if !j.anyAsked || !entry.IsGroup() {
 		return false

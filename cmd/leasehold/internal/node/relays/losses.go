@@ -22,7 +22,7 @@ type policyJudge struct {
 	answersIPv4 bool
 }
 
-// Leases returns the lease counts with which package policy checks the effects of a policy change. It returns nil in three cases: the node has not caught
+// Leases returns the lease counts that package policy needs to check the effects of a policy change. It returns nil in three cases: the node has not caught
 // up with the log, the node cannot count all leases, or ctx ends.
 func (s *Service) Leases(ctx context.Context) policy.Leases {
 	if _, caughtUp := s.config.Node.Fresh(); !caughtUp {

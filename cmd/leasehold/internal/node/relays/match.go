@@ -39,13 +39,13 @@ type family struct {
 	round      []*adminv1.RelayQuery // the newest entries of listings, as long as they follow each other within roundGap
 	subscribed bool
 
-	paths      []int            // the paths of the relay's leases, as indexes into census.paths
+	paths      []int            // the relay's leases with relay data, as indexes into census.paths
 	wholeLinks []binding.LinkID // on these links, the leases without relay data also belong to the relay
 	byLinks    bool             // true if the leases were matched only by the relay's links, which other relays may share
 	certain    bool             // true if the policy or the relay data proves that the leases are this relay's
 	missing    uint64           // how many of the relay's leases its rehearsed query would not get
 
-	missingParts map[part]bool // the parts that the rehearsed query would not get; the value is true if a stanza hides the part
+	missingParts map[part]bool // the parts of the relay's leases that its rehearsed query would not get; the value is true if a stanza hides the part
 }
 
 // classifyQueries fills in the queries, listings and round of each family of a relay.
@@ -147,7 +147,7 @@ func (x *relay) ownPaths(c *census, configured, asked []byte) (paths []int, by s
 	return through, diagnose.ByAddress, true
 }
 
-// pathsWithoutID returns the relay's paths that have no relay-id. Their leases are from a time when the relay did not send its relay-id. The parameter
+// pathsWithoutID finds the relay's leases from a time when the relay did not send its relay-id. It returns them as indexes into c.paths (see relayPath).
 // withID has the relay's paths that do have the id. A path without an id belongs to the relay in two cases:
 //
 //   - It goes through one of the relay's addresses.
@@ -225,7 +225,8 @@ func (x *relay) matchFamily(r *roster, c *census, ipv4 bool, f *family, configur
 	}
 }
 
-// linksAt returns the links that contain the first address of p, and the links with leases that lie inside p. The prefix p is from a relay's addresses.
+// linksAt returns the links at p, which is an address or a prefix of a relay. These are the links that contain the first address of p, and the links inside
+// p that have leases.
 func (c *census) linksAt(p netip.Prefix) []binding.LinkID {
 	links := slices.Collect(c.table.Containing(p.Addr()))
 	for _, inside := range c.index().links.Subnets(p) {
@@ -264,7 +265,7 @@ func (c *census) index() *pathIndex {
 	return x
 }
 
-// selection is a subset of the leases of a census: whole links, and single paths.
+// selection is a subset of the leases of a census. It consists of whole links, and of single entries of census.paths.
 type selection struct {
 	links map[binding.LinkID]bool
 	paths map[int]bool

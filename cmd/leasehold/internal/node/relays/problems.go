@@ -73,11 +73,11 @@ func (j *joinedRelays) problemOfQuery(x *relay, q *adminv1.RelayQuery, all []*ad
 	switch {
 	case x.Stranger && q.GetStranger() && age < maxProblemAge && (x.Leases > 0 || age < maxTransientAge):
 		return adminv1.RelayProblem_STRANGER, q.GetFirstMs()
-	// A starting node closes a connection before it sees the certificate. So this stranger may be a relay that the policy allows by its certificate, and
-	// its failure is examined below.
+	// A starting node closes a connection before it sees the certificate. So this stranger may be a relay that the policy allows by its certificate. The
+	// code after the switch examines its failure.
 	case x.Stranger && q.GetOutstanding() && end == adminv1.RelayQuery_CUT_OFF && age < maxProblemAge && len(j.roster.certificates) > 0:
-	// Report no problem for other strangers. A relay that is new in the policy has no problem either if it has no leases, or if it asked over UDP and so
-	// will ask again by itself.
+	// Report no problem for other strangers. Also report none for a relay that is new in the policy, if it has no leases or has asked over UDP. Over UDP, a
+	// relay asks again by itself.
 	case x.Stranger, isNewInPolicy && (x.Leases == 0 || q.GetKind() == adminv1.RelayQuery_UDP):
 		return 0, 0
 	case end == adminv1.RelayQuery_RUNNING:
@@ -153,8 +153,8 @@ func failingSince(q *adminv1.RelayQuery, all []*adminv1.RelayQuery) int64 {
 	}
 	if q.GetKind() == adminv1.RelayQuery_SUBSCRIPTION || slices.ContainsFunc(all, func(o *adminv1.RelayQuery) bool {
 		asksTheSame := q.GetType() == "" || o.GetType() == q.GetType()
-		// After a partial answer for a link, only a complete answer with all leases of the same link counts. The relay's other queries may get complete
-		// answers during the same failure.
+		// If q got a partial answer for a link, accept only an answer with all leases of the same link as a success. The relay's other queries may get
+		// complete answers while q still fails.
 		if q.GetType() == diagnose.ByLink && diagnose.IsPartial(q) {
 			asksTheSame = asksTheSame && o.GetValue() == q.GetValue() && !diagnose.AsksForChanges(o)
 		}

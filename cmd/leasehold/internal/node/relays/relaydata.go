@@ -37,7 +37,7 @@ func (on *linkCount) freshLeasesLackRelayData() bool {
 	return on.withoutRelayData == on.leases || on.newestWithout[0] > on.newestWith
 }
 
-// findLinksWithoutRelayData returns the links whose newest leases have no relay data. It returns only links on which a relay needs that data.
+// findLinksWithoutRelayData returns the links whose newest leases have no relay data, although a relay on the link needs that data.
 func (j *joinedRelays) findLinksWithoutRelayData() (out []*adminv1.LinkWithoutRelayData) {
 	if j.census == nil {
 		return nil
@@ -63,8 +63,8 @@ func (j *joinedRelays) findLinksWithoutRelayData() (out []*adminv1.LinkWithoutRe
 				if relay == nil && anyWithoutLeases >= 0 {
 					relay = &j.roster.relays[anyWithoutLeases]
 				}
-				// A link may have no relay at all, such as the DHCP server's own LAN. Assume this if no delegated prefix on the link lacks relay data, and
-				// the source has other leases with relay data.
+				// A link may have no relay at all, such as the DHCP server's own LAN. Treat the link as such a LAN if none of its delegated prefixes lacks
+				// relay data, and the source has other leases with relay data.
 				if mayBeLocal := !on.lacksPrefixes && c.withoutRelayData[source] < c.sources[source]; mayBeLocal {
 					relay = nil
 				}

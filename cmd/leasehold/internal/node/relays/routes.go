@@ -15,8 +15,8 @@ import (
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
-// Each check of a route opens a socket. So the known routes are not all checked at once. Each route is checked once in a period called a round. The round
-// gets longer with the number of routes, up to longestRouteRound.
+// Each check of a route opens a socket. So the checks of known routes are spread over a period, called a round, and each route is checked once per round.
+// Only a lost route is checked every time. The round gets longer with the number of routes, up to longestRouteRound.
 const (
 	routesPerSecond   = 8
 	longestRouteRound = 2 * time.Minute
@@ -66,7 +66,7 @@ func (s *Service) checkRoutes(requestors []*adminv1.Requestor) {
 }
 
 // hasTurn reports whether the route to an address is due for a check. Each address has a fixed moment in every round, derived from a hash of the address.
-// The check is due if that moment lies between the previous check (last) and now.
+// The check is due if that moment lies between "last", the time of the previous checkRoutes, and "now".
 func hasTurn(address string, round time.Duration, last, now time.Time) bool {
 	if round == 0 {
 		return true

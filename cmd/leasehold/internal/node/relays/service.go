@@ -57,7 +57,7 @@ type Service struct {
 	contacts      map[string]contact // by the member's name
 	roster        *roster
 	routes        map[netip.Addr]route    // the result of the last checkRoutes; the map is replaced, never modified
-	routesChecked time.Time               // when checkRoutes last replaced the map routes
+	routesChecked time.Time               // when checkRoutes last ran
 	declined      map[netip.Prefix]uint64 // the number of declined addresses on each link, by the link's first prefix; NoteSources sets it
 }
 

@@ -192,8 +192,8 @@ func (x *customerFinder) noteTraits(h hit) {
 	x.traits[h.key()] = own
 }
 
-// scan finds the clients that have the collected traits. A found client may share its access line with a client of the other family, its neighbour. In
-// that case scan reads the view a second time, to check whether the neighbour belongs to a different client. It returns false if ctx ends first.
+// scan finds the clients that have the collected traits. A found client may share its access line with a client of the other family, its neighbour. scan
+// then reads the view a second time, to check whether the neighbour is joined with a third client instead. scan returns false if ctx ends first.
 func (x *customerFinder) scan(ctx context.Context) (complete bool) {
 	if !x.findSharers(ctx) {
 		return false
@@ -241,7 +241,8 @@ type join struct {
 	trait string
 }
 
-// byDevice returns a join for each MAC address or DUID that h shares with clients of the other family. It includes clients whose leases have ended.
+// byDevice returns a join for each MAC address or DUID that the client h shares with clients of the other family. Clients whose leases have ended are
+// included.
 func (x *customerFinder) byDevice(h hit) (joins []join) {
 	for _, trait := range x.traits[h.key()] {
 		all := *x.sharing[trait]
@@ -305,9 +306,9 @@ type relation struct {
 	reason     string
 }
 
-// selectCustomers groups the found clients into customers, and selects the first customers. The parameter most limits their number. The result all has the
-// found clients of these customers, followed by their related clients. The relations say which clients belong together, and why. The result more is true
-// if customers were left out.
+// selectCustomers groups the found clients into customers, and selects the first customers, up to the limit "most". The result "all" has the found clients
+// of these customers, followed by their related clients. The relations say which clients belong together, and why. The result "more" is true if customers
+// were left out.
 func (x *customerFinder) selectCustomers(found []hit, most int) (all []hit, relations []relation, more bool) {
 	var joins []join
 	var related []hit

@@ -60,7 +60,7 @@ func (h *hit) rank() (rank int) {
 type hits struct {
 	view  binding.View
 	most  int
-	ranks [4][]hit // the hits of each rank; a list may exceed the limit h.most by one hit, which shows that the limit was exceeded
+	ranks [4][]hit // the hits of each rank; a list holds up to most+1 hits, and the extra hit shows that there are too many
 	seen  map[clientKey]bool
 }
 
@@ -163,8 +163,8 @@ func (h *hits) addSelected(field string, q binding.Query) (found bool) {
 	return found
 }
 
-// addByRelayID adds the clients whose relay has the search text as its relay-id. It compares each client with the text again, because the index also lists
-// clients that have left that relay.
+// addByRelayID adds the clients whose relay has the search text as its relay-id. The store's index by relay-id also lists clients that have left that
+// relay, so addByRelayID compares each client with the text again.
 func (h *hits) addByRelayID(t *searchtext.Text, family binding.Family) (found bool) {
 	var c binding.Client
 	m := newMatcher(t)
@@ -197,7 +197,7 @@ func (h *hits) scan(ctx context.Context, t *searchtext.Text) (complete bool) {
 	})
 }
 
-// walk calls f with every client that a query selects in either family, until f returns false. It returns false if ctx ends first.
+// walk calls f with every client that a query selects in either family, until f returns false. walk returns false if ctx ends first.
 func walk(ctx context.Context, view binding.View, q binding.Query, f func(*binding.Client) bool) (complete bool) {
 	var c binding.Client
 	q.Ended, q.Family = true, binding.AnyFamily

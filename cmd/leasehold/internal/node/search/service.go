@@ -101,7 +101,7 @@ func (s *Service) Find(ctx context.Context, r *adminv1.FindRequest) (*adminv1.Fi
 	if left := s.node.PartialStatus().Left; left > 0 && view.Grace() > 0 {
 		a.keptUntil = now.Add(left)
 	}
-	// Add the conflicts, except to a large export. Each client would have to be compared with each conflict, and the exported file shows no conflicts.
+	// Leave the conflicts out of a large export. Comparing each client with each conflict would be slow, and the exported file shows no conflicts.
 	if len(list) <= maxClients || !r.GetExport() {
 		a.conflicts = conflicts.GetConflicts()
 	}
@@ -137,7 +137,7 @@ func moreClientsThan(n int) string {
 	return "more than " + binding.FormatCount(n, "client matches", "clients match")
 }
 
-// findBehind looks up the relay with the given name, and adds the clients behind it to the parameter found. It returns the relay's leases.
+// findBehind looks up the relay with the given name, and adds the clients behind that relay to "found". It returns the relay's leases.
 func (s *Service) findBehind(ctx context.Context, view *store.View, name string, found *hits, out *adminv1.FindResponse) (relay *admin.RelayLeases, err error) {
 	cutShort, busy := s.scan(ctx, func(ctx context.Context) bool {
 		if relay, err = s.findRelay(ctx, view, name); err != nil {
