@@ -29,8 +29,8 @@ import (
 
 var updateReleased = flag.Bool("update-released", false, "write testdata/released.txt for a new release")
 
-// TestReleasedIsStillThere checks that everything that operators and their programs can use in the last release still exists: commands, metrics,
-// configuration keys and so on. Additions are allowed.
+// TestReleasedIsStillThere checks that no command, metric, configuration key or other public interface of the last release was removed. Additions are
+// allowed.
 func TestReleasedIsStillThere(t *testing.T) {
 	root := newRoot("released")
 	root.InitDefaultCompletionCmd("released")

@@ -100,7 +100,7 @@ type Lease struct {
 	Source    string `json:"source"`
 	Path      Path   `json:"path,omitempty"`    // set only if it differs from the client's path
 	Overdue   bool   `json:"overdue,omitempty"` // it has run out, and is kept because its source may have renewed it
-	Through   Path   `json:"-"`                 // the relays that this lease came through; unlike Path, it is also set if it equals the client's path
+	Through   Path   `json:"-"`                 // the relays that this lease came through; unlike the field Path, Through is set even if it equals the client's path
 }
 
 // End is a lease that has ended lately.

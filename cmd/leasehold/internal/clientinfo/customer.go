@@ -48,8 +48,8 @@ func (c Customer) Leases() (list []string) {
 	return list
 }
 
-// Where returns the distinct values that one field of the relay path has in the customer's leases in force. The function part selects the field, such as
-// the port. If there are several values, each is followed by the address or prefix of the first lease with that value. Ended leases are used only if the
+// Where returns the distinct values of one field of the relay path, such as the port, in the customer's leases in force. The function "part" selects the
+// field. If there are several values, each is followed by the address or prefix of the first lease with that value. Ended leases are used only if the
 // customer has no lease in force.
 func (c Customer) Where(part func(Path) string) (values []string) {
 	var labelled []string

@@ -138,7 +138,7 @@ func (n *RelayNames) Add(name string, relayID []byte, addresses ...netip.Prefix)
 
 // OfEvent returns the name of the relay that the lease in an event came through, or "" if that relay is not known.
 func (n *RelayNames) OfEvent(l EventLease) string {
-	link, _ := netip.ParseAddr(l.Relay) // an IPv4 lease has no relay address, so link is then invalid
+	link, _ := netip.ParseAddr(l.Relay) // an IPv4 lease has no relay address; "link" is then the zero Addr
 	return cmp.Or(n.byID[l.RelayID], n.At(link))
 }
 

@@ -42,7 +42,7 @@ type Relay struct {
 	RelayID   string   `yaml:"relay_id" json:"relay_id,omitempty"` // in hex
 }
 
-// InitEntryName is the name of the entry with which `leasehold init` allows all relays.
+// InitEntryName is the name of the policy entry that `leasehold init` writes to allow all relays.
 const InitEntryName = "relays"
 
 // IsGroup reports whether the policy entry may cover several devices. An entry with a relay-id is never a group. Any other entry is a group if it has a

@@ -30,8 +30,8 @@ func Rehearse(report *adminv1.RelayReport, r *adminv1.Relay, findings []*Finding
 	return step
 }
 
-// hasUnclaimedLeases reports whether some leases cannot be assigned to a relay: their relay-id belongs to no known relay, or they have no relay-id. Such
-// leases may belong to a relay that seems to have no leases.
+// hasUnclaimedLeases reports whether some leases have no relay-id, or the relay-id of no known relay. Such leases may belong to a relay that seems to have
+// no leases.
 func hasUnclaimedLeases(c *adminv1.LeaseCounts) bool {
 	isUnclaimed := func(id *adminv1.RelayIDCount) bool { return id.GetRelay() == "" }
 	return slices.ContainsFunc(c.GetRelayIds(), isUnclaimed) || c.GetWithoutRelayData()+c.GetWithoutRelayId() > 0

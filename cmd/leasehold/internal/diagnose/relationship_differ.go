@@ -10,7 +10,8 @@ import (
 
 // The HA states of a pair do not show whether both servers have the same subnets and leases. This file compares the subnets and leases.
 
-// settlingMS is how many milliseconds the agents get, after their pair has returned to the normal state, to read the leases that the servers have synced.
+// settlingMS is how many milliseconds the agents need to read the leases that two servers have synced. The time begins when the pair returns to the normal
+// state.
 const settlingMS = 5000
 
 func pairDiffers(o *adminv1.Overview) (out []*Finding) {
@@ -23,7 +24,7 @@ func pairDiffers(o *adminv1.Overview) (out []*Finding) {
 				if own.syncsNoLeases {
 					settings = append(settings, own.name+` has "sync-leases": false`)
 				}
-				// A hub is skipped because each of its partners needs only a part of the hub's subnets and leases.
+				// Skip a hub, which is a server with several partners. Each partner needs only a part of the hub's subnets and leases.
 				if own.isHub || !partner.reports || r.findState(inMaintenance) != nil {
 					continue
 				}

@@ -55,7 +55,8 @@ func (s *service) runRound(ctx context.Context, dialTimeout time.Duration) (r ro
 	if !r.aborted {
 		r.lacksEnds = !s.askMissing(ctx, client, r.links, complete)
 	}
-	// If the last round was unwatched too, and got its ended leases, then all changes since that round have arrived. So askEnds is not needed again.
+	// askEnds is needed only once while no agent watches the DHCP server. If the last round has already got the ended leases, the router has followed all
+	// changes since then.
 	hasFollowed := last != nil && last.unwatched && !last.aborted && !last.lacksEnds
 	if r.unwatched && !r.aborted && !hasFollowed {
 		r.lacksEnds = !s.askEnds(ctx, client, r.open) || r.lacksEnds
@@ -160,8 +161,8 @@ func (s *service) askMissing(ctx context.Context, client requestor.Config, links
 	return hasEnds
 }
 
-// askEnds queries the given links for leases that have ended, and applies these ends. It is for links whose answers may be incomplete, so that a missing
-// lease does not prove an end. It returns false if a query has failed.
+// askEnds queries the given links for leases that have ended, and ends these leases in the table. It is needed for links whose answers may be incomplete: a
+// lease that is missing from such an answer may still be active. askEnds returns false if a query has failed.
 func (s *service) askEnds(ctx context.Context, client requestor.Config, links []netip.Prefix) bool {
 	since, news := oldestEnd(), changeSet{running: map[netip.Prefix]bool{}}
 	for _, link := range links {
@@ -249,9 +250,9 @@ func linkQuery(link netip.Prefix, since *uint32) requestor.Query {
 	return requestor.Query{Type: dhcpv6.QueryByLinkAddress, LinkAddress: link.Addr(), RelayData: true, BaseTime: true, StartTime: since}
 }
 
-// applyAnswer returns the function that stores each client of a link's answer in the table. If no agent watches the DHCP server, the function treats the
-// answer as partial, and only fills gaps in the table. The router's leases may then be newer than the cluster's, for example after the cluster was
-// restored from a backup.
+// applyAnswer returns the function that stores each client of a link's answer in the table. If no agent watches the DHCP server, the router's leases may be
+// newer than the cluster's, for example after the cluster was restored from a backup. The function then treats the answer as partial, and only fills gaps
+// in the table.
 func (s *service) applyAnswer(link netip.Prefix) func(*requestor.Client) {
 	var fillGaps func(*requestor.Client)
 	s.withTable(func(t *table.Table) { fillGaps = t.PartialAnswer(link, time.Now()) })

@@ -8,8 +8,8 @@ import (
 // archiveFile is the client configuration of the systemd unit leasehold-archive. It names the cluster's nodes and the archive's certificate.
 const archiveFile = "/etc/leasehold-archive/leasehold/client.yaml"
 
-// useArchive reports whether this machine has an archive. The parameter file is the path of the archive's client.yaml. If the user has named no cluster
-// (isNamed is false), useArchive sets flag to the nodes in that file.
+// useArchive reports whether this machine has an archive. "file" is the path of the archive's client.yaml. If the user has named no cluster (isNamed is
+// false), useArchive changes "flag" so that the command asks the nodes in that file.
 func useArchive(flag *cli.NodesFlag, file string, isNamed bool) bool {
 	client, err := config.LoadClient(file)
 	if err != nil || len(client.Cluster) == 0 { // the error is not shown here, because the archive logs it

@@ -84,8 +84,8 @@ func (e *examination) addNotChecked(subject, what, why string) {
 func examine(ctx context.Context, call *cli.AdminCall, last bool) *examination {
 	e := examination{last: last}
 	router := e.checkRouter(ctx, router.ConfigFile())
-	// The package installs an example of a node's configuration, even on a machine that runs only a router or an archive. So that example does not count
-	// as naming a cluster.
+	// The package installs an example of a node's configuration, even on a machine that runs only a router or an archive. If the node's address comes only
+	// from that example, the user has not named a cluster.
 	example := isPackagedExample(cli.NodeFile())
 	isNamed := call.Flag.Unnamed() == "" && !(example && call.Flag.OwnNode())
 	archive := useArchive(call.Flag, archiveFile, isNamed)

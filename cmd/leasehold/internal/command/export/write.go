@@ -72,7 +72,7 @@ func (e *export) write(ctx context.Context, node adminv1.AdminClient, w io.Write
 }
 
 // checkSources returns an error if a source that the operator has named does not exist in the file's address family. Without this check, the file would
-// silently lack the leases that the operator wanted. checkSources also adds the wanted sources that are incomplete to the summary.
+// silently lack leases. checkSources also records in the summary which of the exported sources are incomplete.
 func (e *export) checkSources(ctx context.Context, node adminv1.AdminClient, found *summary) error {
 	r, err := node.Sources(ctx, &adminv1.SourcesRequest{})
 	if err != nil {
@@ -161,8 +161,8 @@ func leaseOf(b *adminv1.Binding, nowMS int64) (l kea.Lease, err error) {
 	return l, nil
 }
 
-// findConflicts finds the addresses that are leased to two clients, where at least one of the two leases is from a wanted source. The export includes the
-// winning lease of such an address, even if that lease is from another source.
+// findConflicts finds the addresses that are leased to two clients, where at least one of the two leases is from a source that is exported. The export
+// includes the winning lease of such an address, even if that lease is from another source.
 func (e *export) findConflicts(ctx context.Context, node adminv1.AdminClient, found *summary) error {
 	r, err := node.ListConflicts(ctx, &adminv1.ListConflictsRequest{Consistent: e.consistent})
 	for _, c := range r.GetConflicts() {

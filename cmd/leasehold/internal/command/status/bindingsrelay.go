@@ -96,7 +96,7 @@ func (f *bindingFilter) tellPartOfGroup(cmd *cobra.Command, call *cli.AdminCall)
 	if err != nil {
 		return
 	}
-	policy, _ := askForPolicy(cmd.Context(), call) // on an error no note is needed, because the list then shows no names of entries
+	policy, _ := askForPolicy(cmd.Context(), call) // the error is ignored: without the policy, the list shows no names of entries, so no note is needed
 	name := clientinfo.NewRelayNames(policy).At(a)
 	if slices.ContainsFunc(policy.Relays, func(r config.Relay) bool { return r.Name == name && r.IsGroup() }) {
 		terminal.Fprintf(cmd.ErrOrStderr(), "leasehold: these are only the leases of %s, one address of %s. For all: leasehold bindings --relay %s\n", a, name, shell.Word(name))
