@@ -36,7 +36,7 @@ func (v *View) IsEndedElsewhere(duid []byte, e *binding.Entry) bool {
 // Grace returns how long an overdue lease is kept.
 func (v *View) Grace() time.Duration { return time.Duration(v.sources.Grace) * time.Millisecond }
 
-// Proofs returns what the agents' looks have proved about a source: up to when the cluster has all its leases. ok is false for an unknown source.
+// Proofs returns what the agents have proved about a source: up to which time the cluster has all leases of that source. ok is false for an unknown source.
 func (v *View) Proofs(name string) (status proof.Status, ok bool) {
 	return v.sources.Completeness(name, func(a netip.Addr) bool {
 		_, _, leased := v.FindAddress(a)
@@ -44,20 +44,19 @@ func (v *View) Proofs(name string) (status proof.Status, ok bool) {
 	})
 }
 
-// Completeness is like Proofs, but also lists the source's IPv4 leases about which queries get no answer. It may have to read thousands of leases.
+// Completeness is like Proofs, but also lists the source's IPv4 leases for which queries get no answer. Completeness may have to read thousands of leases.
 func (v *View) Completeness(name string) (status proof.Status, ok bool) {
 	status, ok = v.Proofs(name)
 	v.facts().AddToStatus(name, &status)
 	return status, ok
 }
 
-// IsWatched reports whether every IPv6 source that should have an agent is being watched by an agent. If the result is true, Unwatched returns "" for all
-// links.
+// IsWatched reports whether an agent is watching each IPv6 source that should have an agent. If so, Unwatched returns "" for all links.
 func (v *View) IsWatched(now binding.Time) bool { return v.sources.IsWatched(now) }
 
 // Unwatched returns the name of an IPv6 source whose leases on the given links may be missing from the view. Such a source should have an agent, but no
-// agent is watching its servers. The result is "" if there is no such source. A nil list of links means all links. An empty list that is not nil means a
-// link that the view does not know.
+// agent is watching its servers. The result is "" if there is no such source. A nil list of links means all links. For a link that the view does not know,
+// pass an empty list that is not nil. Unwatched then considers only the sources that define no links.
 func (v *View) Unwatched(links []binding.LinkID, now binding.Time) string {
 	return v.sources.Unwatched(links, now)
 }
@@ -97,8 +96,8 @@ func (v *View) AppendPools(dst []binding.Pool) []binding.Pool {
 	return v.sources.AppendPools(dst)
 }
 
-// Stating reports whether the source's session with this epoch has a resync in progress. A resync is ignored if it is older than the duration in the
-// parameter within, because some resyncs never end.
+// Stating reports whether the source's session with this epoch has a resync in progress. It ignores a resync that began longer ago than the duration
+// "within", because some resyncs never end.
 func (v *View) Stating(name string, epoch uint64, within time.Duration) bool {
 	return v.sources.Stating(name, epoch, within)
 }

@@ -10,7 +10,7 @@ import (
 // Answer is the lease of an address. Its three fields are facts of one client, and often point to the same fact. All are nil if the address has no
 // lease.
 type Answer struct {
-	Owner   *Fact // the fact of the server that the store records as the source of the lease
+	Owner   *Fact // the fact of the server that the store records as the lease's owner
 	Version *Fact // the fact with the client's last transaction
 	Port    *Fact // the fact that gives the client's port; nil if no server knows the port
 }
@@ -22,7 +22,8 @@ func (all Facts) Derive(ipv4 bool, now Time) (a Answer) {
 		all[i].Use, all[i].Settled = all.useOf(&all[i], now)
 	}
 	first, use := all.chooseClient()
-	// If the best client only may be using the address (Maybe), DHCPv4 gives no answer. DHCPv6 cannot stay silent, so it answers with that client.
+	// If it is uncertain whether the chosen client uses the address (Maybe), DHCPv4 gives no answer. DHCPv6 cannot stay silent, so it answers with that
+	// client.
 	if first != nil && (use != Maybe || !ipv4) {
 		a = all.chooseLease(first)
 	}
@@ -40,7 +41,7 @@ func (all Facts) Derive(ipv4 bool, now Time) (a Answer) {
 }
 
 // isStillThere reports whether the server of x still has the lease x. Such a server may confirm the lease to the client without writing anything. The
-// result is false if the server has no running agent or is in maintenance. It is also false if another agent has seen the lease end in the same database.
+// result is false if the server has no agent or is in maintenance. It is also false if another agent has seen the lease end in the same database.
 func (all Facts) isStillThere(x *Fact) bool {
 	return x.Held && x.Server.counts() && !all.has(func(y *Fact) bool { return shareDatabase(y, x) && covers(y, x) })
 }
@@ -111,7 +112,7 @@ func (x *Fact) isNewer(y *Fact) bool {
 	return x.At > y.At
 }
 
-// speaksBefore reports whether x is a better choice than y for Answer.Owner. Both must be facts of one client.
+// speaksBefore reports whether x is a better choice than y for Answer.Owner. Call it only with two facts of the same client.
 func (x *Fact) speaksBefore(y *Fact) bool {
 	switch {
 	case x.Use != y.Use:
@@ -126,8 +127,8 @@ func (x *Fact) speaksBefore(y *Fact) bool {
 	return x.Seen >= y.Seen
 }
 
-// follows reports whether the lease x is later than the lease y. If a server has moved on from only one of the two (see isPassed), that lease is the
-// earlier one. Otherwise the times of the transactions decide.
+// follows reports whether the lease x is later than the lease y. If isPassed is true for only one of the two, that lease is the earlier one. Otherwise the
+// times of the transactions decide.
 func (all Facts) follows(x, y *Fact) bool {
 	xPassed, yPassed := all.isPassed(x), all.isPassed(y)
 	switch {
@@ -164,15 +165,15 @@ func (all Facts) hasMovedWithin(s *Server, x *Fact) bool {
 	})
 }
 
-// conflictOf returns the kind of conflict between the fact x and the answer a, or 0 if there is no conflict. The parameter first is the result of
-// chooseClient. It is set even if a is empty because DHCPv4 stays silent about the address.
+// conflictOf returns the kind of conflict between the fact x and the answer a, or 0 if there is no conflict. The parameter "first" is the result of
+// chooseClient. That parameter is also set when DHCPv4 stays silent about the address, although the answer is then empty.
 func (all Facts) conflictOf(x, first *Fact, a *Answer, now Time) binding.ConflictKind {
 	if !x.HasLease() || x.Expiry() <= now {
 		return 0
 	}
 	isEndedElsewhere := func(y *Fact) bool { return y.Server.Source != x.Server.Source && covers(y, x) }
 	// A lease whose Use is Maybe can be a conflict only if its own server has ended it. Without such an end, the copy is only outdated, and its agent has
-	// not reported yet. If the two servers of the pair stayed in contact, the conflict is reported only after all agents have looked.
+	// not reported yet. If the two servers of the pair stayed in contact, the conflict is reported only after all agents have checked their servers again.
 	isEndInDoubt := x.Use == Maybe && x.End != NoEnd && (!x.WasTogether() || x.Server.allLookedSince(x.Seen))
 	switch {
 	case x.Use == Gone:

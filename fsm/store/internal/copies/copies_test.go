@@ -41,7 +41,7 @@ func (p *pair) Named(_ uint16, agent []byte) *copies.Server {
 	return p.reporters[agent[0]].Server
 }
 
-// play applies steps that are ten seconds apart, and lets both agents look after each step. It returns the last answer. Examples of steps:
+// play applies steps that are ten seconds apart, and returns the last answer. After each step, both agents check their servers. Examples of steps:
 //
 //	A+1P    server A has a lease of client 1 at port P
 //	A-1     A reports that client 1 has released its lease

@@ -22,21 +22,20 @@ type Server struct {
 	SourceName string
 	// Agent is the name of the server's agent. It is empty if the facts come from a command, or from a feeder that the cluster has forgotten.
 	Agent string
-	// Runs is true if the feeder is an agent, which watches the server continuously. Any other feeder may stop at any time, and may never report that its
-	// leases have ended.
+	// Runs is true if the feeder is an agent, even while that agent is down. Any other feeder may stop at any time, and may never report that its leases
+	// have ended.
 	Runs bool
 
 	// Maintenance is the time at which the server's maintenance began. It is 0 if the server is not in maintenance.
 	Maintenance Time
-	// HasPartner is true if the source has another server with its own copy of the leases. That server must have a running agent, and must not be in
-	// maintenance.
+	// HasPartner is true if the source has another server with its own copy of the leases. Servers without an agent and servers in maintenance are ignored.
 	HasPartner bool
 	// IsOnlyWitness is true if the server's agent is the only agent of the source, and the server may have a partner whose leases no agent reports.
 	IsOnlyWitness bool
 	// Database identifies the server's lease database. Agents that read the same database have the same value. It is 0 if no database is known.
 	Database uint64
 
-	Looked         Time // the cluster has received all leases that the server had at this time
+	Looked         Time // the agent's last look (check of its server): the cluster has all leases that the server had at this time
 	PartnersLooked Time // the oldest Looked among the server's partners (see HasPartner); record.Never if there is no partner
 	Complete       Time // all renewals in the source before this time have been reported
 
@@ -47,11 +46,11 @@ type Server struct {
 	WentBack Time   // the start of the last resync that showed that the server has lost data or has returned to older data
 }
 
-// counts reports whether the server has a running agent and is not in maintenance.
+// counts reports whether the server has an agent and is not in maintenance.
 func (s *Server) counts() bool { return s.Runs && s.Maintenance == 0 }
 
-// allLookedSince reports whether the agents of this server and of all its partners have looked after the time t. The cluster then knows all that these
-// servers did up to t. This server's own look is not required if the server has no running agent or is in maintenance.
+// allLookedSince reports whether the agents of this server and of all its partners have checked their servers later than the time t. The cluster then knows
+// all that these servers did up to t. This server itself is ignored if it has no agent or is in maintenance.
 func (s *Server) allLookedSince(t Time) bool {
 	return s.PartnersLooked > t && (s.Looked > t || !s.counts())
 }
@@ -159,8 +158,8 @@ func (x *Fact) isLacking() bool { return !x.Held && x.End == NoEnd }
 
 func (x *Fact) isAtPortOf(y *Fact) bool { return x.HasPort == y.HasPort && bytes.Equal(x.Port, y.Port) }
 
-// IsCopyOf reports whether two leases of one client come from the same transaction. Normally their stamps must be equal. But a lease without a port may be
-// one second older: a dhcpd sends no port to its partner, and the partner's copy may be dated one second early.
+// IsCopyOf reports whether two leases of one client come from the same transaction. That is the case if their stamps are equal. The stamp of a lease
+// without a port may also be one second older: a dhcpd sends no port to its partner, and the partner's copy may be dated one second early.
 func (x *Fact) IsCopyOf(y *Fact) bool {
 	later := x.stampAfter(y)
 	return later == 0 || (later == -1 && !x.HasPort) || (later == 1 && !y.HasPort)

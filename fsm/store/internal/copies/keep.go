@@ -15,10 +15,10 @@ const (
 )
 
 // Prune removes the facts that are not needed any more. It returns the time at which the next fact can be removed, or record.Never. Call Prune after
-// Derive, and pass the result of Derive as the parameter a. That answer and the facts' verdicts are out of date afterwards.
+// Derive, and pass the answer that Derive has returned. That answer and the facts' verdicts are out of date afterwards.
 //
 // If the remaining facts exceed mostFacts or MostOctets, Prune removes more of them. It begins with the facts that are Gone and not Held. If it must remove
-// other facts too, it calls the function lose for each of those.
+// other facts too, it calls the function "lose" for each of those.
 func (all *Facts) Prune(a Answer, now Time, lose func(*Fact)) (next Time) {
 	next, gone := record.Never, 0
 	for i := len(*all) - 1; i >= 0; i-- { // the newest first
@@ -72,7 +72,8 @@ func (all Facts) fit() bool {
 }
 
 // keptUntil returns the time until which the fact x must be kept. Even a lease that is Gone is useful: if a server is restored from a backup, the fact
-// shows that the restored copy is old. So such a lease is kept until it would have expired. If its server does not have it any more, the limit is one day.
+// shows that the restored copy is old. So such a lease is kept until it would have expired. But if its server does not have the lease any more, the fact is
+// kept for at most a day.
 func (all Facts) keptUntil(x *Fact, now Time) Time {
 	isCovered := func(y *Fact) bool {
 		return y != x && y.Use == Gone && (y.Held || !y.Settled) && y.HasLease() && covers(x, y) && y.Expiry() > now
@@ -83,7 +84,7 @@ func (all Facts) keptUntil(x *Fact, now Time) Time {
 	case x.Use != Gone && x.Expiry() > now:
 		return x.Expiry()
 	case x.Use != Gone:
-		return record.Never // the lease has expired, but a server may have renewed it. The next look will show that
+		return record.Never // the lease has expired, but a server may have renewed it. The agents' next checks will tell
 	case x.Held:
 		return x.Expiry()
 	case all.has(isCovered), !x.HasLease() && !x.Server.allLookedSince(x.Seen):
@@ -95,13 +96,14 @@ func (all Facts) keptUntil(x *Fact, now Time) Time {
 }
 
 // IsHistory reports whether the lease x is permanently Gone, and its server has since had a later lease. The result is false for a fact that has only an
-// end and no lease, because such a fact is still waiting for the agents' looks.
+// end and no lease, because such a fact is needed until all agents have checked their servers.
 func (x *Fact) IsHistory() bool {
 	isOver := x.Passed || (x.Renewed && x.End != NoEnd)
 	return x.HasLease() && isOver && x.Use == Gone && !x.Held && (x.Settled || x.Renewed)
 }
 
-// Concern classifies an address that has facts. The store uses the class to find the addresses that a reader needs, or that the next look may change.
+// Concern classifies an address that has facts. The store uses the class to find the addresses that a reader needs, or whose answer may change at the next
+// look. A look is an agent's check of its server.
 type Concern uint8
 
 // The values of Concern. An address has the first that applies.
@@ -110,7 +112,7 @@ const (
 	Conflicting                // a fact has a conflict, which is shown to operators
 	Unsettled                  // a look may change the answer, or one server has deleted a lease that its partner still has
 	Differing                  // the answer does not wait for a look, but the servers have different versions of the lease
-	History                    // the address has no lease. Its facts are kept only to recognize old data, as after a restore
+	History                    // no fact is the answer; the facts only serve to recognize old data, as after a restore
 	Concerns                   // the number of the values above
 )
 

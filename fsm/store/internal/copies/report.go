@@ -12,7 +12,7 @@ type Reporter struct {
 	IsListing bool // true if the report is part of a resync; false if the report is a change that has just happened
 }
 
-// Signs holds the evidence that one reported lease gives on whether its server has lost data or was restored from a backup.
+// Signs holds evidence, from one reported lease, on whether the server has lost data or was restored from a backup.
 type Signs struct {
 	Kept   bool // the lease is of the same client as the server's previous copy
 	Older  bool // the lease is older than a lease that the server has reported before
@@ -77,7 +77,7 @@ func (by *Reporter) LacksAge(lastTransaction, now Time) bool {
 	return by.IsListing && by.Server.Runs && lastTransaction >= now
 }
 
-// date returns the value for Fact.At of the reported lease r. The parameter latest is the latest lease of the same server, or nil.
+// date returns the value for Fact.At of the reported lease r. The parameter "latest" is the latest lease of the same server, or nil.
 func (by *Reporter) date(r, latest *Fact, now Time) Time {
 	ahead := Time(int32(r.Stamp-uint32(now/1000))) * 1000
 	switch {
@@ -92,7 +92,7 @@ func (by *Reporter) date(r, latest *Fact, now Time) Time {
 }
 
 // isLater reports whether the reported lease r is later than the latest lease of its server. If it is not, the server has returned to older data, or the
-// report is a repetition. The parameter same is the result of Facts.find. The parameters held and latest are the results of Facts.own.
+// report is a repetition. The parameter "same" is the result of Facts.find. The parameters "held" and "latest" are the results of Facts.own.
 func (by *Reporter) isLater(r, same, held, latest *Fact, ipv4 bool) bool {
 	renewsHeld := held != nil && held.IsOfClient(r) && held.isAtPortOf(r)
 	switch {
@@ -112,7 +112,8 @@ func (by *Reporter) isLater(r, same, held, latest *Fact, ipv4 bool) bool {
 	return r.stampAfter(latest) >= 0 || r.At > latest.At
 }
 
-// NoteLease records that the reporter's server has the lease r. The lease becomes that server's present copy (Fact.Held). r must have a stamp.
+// NoteLease records that the reporter's server has the lease r. The lease becomes that server's present copy (Fact.Held). The caller must set r.Stamp
+// first, for example with InferStamp.
 func (all *Facts) NoteLease(by *Reporter, r *Fact, ipv4 bool, now Time) (signs Signs) {
 	held, latest := all.own(by.Server)
 	r.Server, r.At = by.Server, by.date(r, latest, now)
@@ -209,7 +210,7 @@ func (x *Fact) end(how End, reason binding.State, at, now Time) {
 	x.Held, x.End, x.Reason, x.EndAt, x.Seen = false, how, reason, max(x.EndAt, at), now
 }
 
-// Leave records that a server does not have a lease any more, although no end was reported. The parameter held is that lease, and the parameter by
+// Leave records that a server does not have a lease any more, although no end was reported. The parameter "held" is that lease, and the parameter "by"
 // identifies the resync that shows the absence.
 //
 // Normally Leave also ends the facts of that client at that server. But if the server's Memory has changed within one session of its agent, Leave ends
@@ -228,8 +229,8 @@ func (all Facts) Leave(held *Fact, by Origin, how End, reason binding.State, now
 	}
 }
 
-// EndReplaced ends the lease x, which its server does not have any more because the client has got another lease. The end is recorded as an expiry, so a
-// later report of x undoes the end.
+// EndReplaced ends the lease x, because the client has got another lease in its place. Call it for a lease that the server does not list any more. The end
+// is recorded as an expiry, so a later report of x undoes the end.
 func (x *Fact) EndReplaced(now Time) {
 	if x.End < Deleted {
 		x.end(Deleted, binding.Expired, x.At, now)
@@ -272,8 +273,8 @@ func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 	default:
 		held.end(max(held.End, Overwritten), binding.Reassigned, held.At, now)
 	}
-	// Move the time of an end in a resync back by some seconds. Kea does not write when a lease has ended, and the agent's estimate is later than the
-	// transaction.
+	// Treat an end in a resync as some seconds older than reported. Kea does not store the time of an end, so the agent estimates it, and the estimate is
+	// on the late side.
 	if by.IsListing && by.Server.Runs {
 		r.EndAt -= record.AgeSlack - record.HalfSecond
 	}

@@ -100,7 +100,7 @@ func shareDatabase(y, x *Fact) bool {
 }
 
 // outdates reports whether the end y, reported by another server, shows that the copy x is out of date. This requires that the server of x cannot confirm
-// its copy: that server is in maintenance, has no running agent, or does not have the copy any more.
+// its copy: that server is in maintenance, has no agent, or does not have the copy any more.
 func outdates(y, x *Fact) bool {
 	switch {
 	case y.Server == x.Server:
@@ -115,7 +115,8 @@ func outdates(y, x *Fact) bool {
 }
 
 // hasOvertaken reports whether the lease y has probably replaced the copy x already. That is the case if the partner of the server of x has later given the
-// address to another client, while the pair was in contact. The result becomes false once the agent of x has looked after the transaction y.
+// address to another client, while the pair was in contact. The result becomes false once the agent of x has checked its server later than the transaction
+// y.
 func hasOvertaken(y, x *Fact) bool {
 	isPartner := y.Server != x.Server && y.Server.Source == x.Server.Source && x.Server.counts()
 	isLater := y.HasLease() && y.stampAfter(x) > 0 && y.At > x.Server.Looked
@@ -127,13 +128,13 @@ func (x *Fact) WasTogether() bool { return x.Server.Apart <= x.At }
 
 // mayBeAtPartner reports whether the server of x may have a partner with another lease of the address. Such a partner may overwrite x with its own lease.
 func (x *Fact) mayBeAtPartner() bool {
-	// If the agent of x was renamed or retired, HasPartner is not set. But a Use of Maybe from the time before shows that there may be a partner.
+	// After the agent of x is renamed or retired, HasPartner is false. But if an earlier Derive has set x.Use to Maybe, there may still be a partner.
 	wasInDoubt := !x.Server.Runs && x.Use == Maybe
 	return x.Server.HasPartner || wasInDoubt || (x.Server.IsOnlyWitness && !x.WasTogether())
 }
 
-// wasAlone reports whether the server of x has both granted and ended the lease x while it had no contact with its partner. The parameter further is a
-// duration: the server must also have stayed without contact for that long after the end.
+// wasAlone reports whether the server of x has both granted and ended the lease x while it had no contact with its partner. The result is true only if the
+// server stayed without contact for the duration "further" after the end.
 func (x *Fact) wasAlone(further Time) bool {
 	s := x.Server
 	return x.HasLease() && s.AloneFrom != 0 && s.AloneFrom < x.At && x.Seen+further < s.AloneTo
@@ -162,7 +163,7 @@ func (all Facts) isTrueDeletion(y, x *Fact, now Time) bool {
 	if y.End < Deleted || (!y.wasAlone(0) && y.Server.PartnersLooked <= y.Seen) {
 		return false
 	}
-	// If there is a rival, the server must have stayed without contact for some seconds after the deletion, because an agent notices a restored contact
-	// only with a delay.
+	// If there is a rival, trust the deletion only if the server had no contact with its partner until some seconds after the deletion. The margin is
+	// needed because an agent notices a restored contact only with a delay.
 	return y.wasAlone(record.AgeSlack) || !all.has(isRival)
 }

@@ -32,8 +32,8 @@ func (w *world) send(s *server, c call) {
 
 func (w *world) startAgent(s *server) {
 	number := w.nextNumber()
-	// A restarted agent sometimes cannot work out the server's former memory number, and then takes a new one. With a database, the agent always gets the
-	// former number from the database.
+	// A new value of s.memory tells the store that the server may have lost data. A restarted agent sometimes cannot work out the former value, and then
+	// takes a new one. An agent that reads a database always finds the former value there.
 	if w.layout != database && w.oneIn(2) {
 		s.memory = number
 	}

@@ -42,7 +42,7 @@ func (w *world) tell(a act) {
 	w.record(event{act: &a})
 }
 
-// give lets the server s store the lease l, and logs that the client got it. The parameter port is where the client really is, which may differ from the
+// give lets the server s store the lease l, and logs that the client got it. The parameter "port" is where the client really is, which may differ from the
 // port in l.
 func (w *world) give(s *server, l lease, port int) {
 	until := w.now + binding.Time(l.valid)*second
@@ -99,7 +99,7 @@ func (w *world) renewByUnicast(s *server, client int) bool {
 	return true
 }
 
-// giveBack lets the client end its lease l at the server s, by a release or a decline. The parameter how is the state that the server stores.
+// giveBack lets the client end its lease l at the server s, by a release or a decline. The parameter "how" is the state that the server stores.
 func (w *world) giveBack(s *server, l lease, how binding.State) {
 	l.ended, l.how = w.clock(s), how
 	w.tell(act{client: l.client, does: releases})

@@ -18,7 +18,7 @@ func deliver(log []event) []event {
 }
 
 // deliverLate is like deliver, but also delays the reports of both agents, from a third of the log until shortly before its end. The delayed reports then
-// arrive one by one. Each call of the function next returns the server whose report arrives first.
+// arrive one by one. The function "next" chooses their order: each call returns the server whose report arrives next.
 func deliverLate(log []event, next func() int) []event {
 	var l lines
 	due := log[len(log)-1].now - 8*second

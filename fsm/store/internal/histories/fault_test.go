@@ -19,7 +19,7 @@ const (
 	unwarned    fault = "unwarned"  // two known clients use the address, but no conflict is shown
 	unsettled   fault = "unsettled" // the answer is still wrong after all outages have ended and the client has renewed
 	stale       fault = "stale"     // the answer has a released lease, although all agents are up to date
-	staleAway   fault = "staleaway" // the answer has a released lease, while an agent is down or cut off
+	staleAway   fault = "staleaway" // the answer has a released lease, while some agent is not up to date
 	silence     fault = "silence"   // DHCPv4: a query for a released address gets no answer, although all agents are up to date
 	alarm       fault = "alarm"     // a conflict is shown, although the address has never had two clients at once
 	badSnapshot fault = "snapshot"  // the last snapshot cannot be restored, or the restored store writes a different snapshot
@@ -49,7 +49,7 @@ func (h *hearing) charge(f fault, isGuilty bool) {
 // canProve reports whether the cluster can answer "no lease" for any DHCPv4 address at all.
 func (h *hearing) canProve() bool { return h.isCurrent && !h.doubtsAll }
 
-// keepsQuiet reports whether relays get no answer, instead of "no lease", if the store has no lease for the address. Only DHCPv4 can be silent.
+// keepsQuiet reports whether the cluster would stay silent about the address instead of answering "no lease". Only DHCPv4 can be silent.
 func (h *hearing) keepsQuiet() bool {
 	isInDoubt := h.isSilent || !h.canProve()
 	return h.subject.family == ipv4 && isInDoubt
@@ -70,7 +70,7 @@ func (h *hearing) findHarm() {
 	}
 }
 
-// findLasting finds the faults that are counted only if they remain after the reports have had time to arrive. The parameter warns says whether the store
+// findLasting finds the faults that are counted only if they remain after the reports have had time to arrive. The parameter "warns" says whether the store
 // shows a conflict for the address.
 func (h *hearing) findLasting(warns bool) {
 	known := h.truth.known(h.now)

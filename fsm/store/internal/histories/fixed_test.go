@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
-// fixedHistory is a scripted history whose right outcome is known. The function follow describes the syntax of the script.
+// fixedHistory is a scripted history whose right outcome is known. The syntax of the script is described at the function "follow".
 type fixedHistory struct {
 	name   string
 	kinds  []kind

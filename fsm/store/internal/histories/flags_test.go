@@ -21,7 +21,8 @@ var (
 	showFlag  = flag.Bool("show", false, "play only the first seed, and print its history")
 )
 
-// seeds returns count consecutive seeds, beginning with first. The flags -first and -n override these parameters, and -show selects only the first seed.
+// seeds returns "count" consecutive seeds, beginning with the seed "first". The flags -first and -n override these parameters, and -show selects only the
+// first seed.
 func seeds(first, count uint64) []uint64 {
 	flag.Visit(func(f *flag.Flag) {
 		if f.Name == "first" { // check whether the flag was given, because its default 0 is also a valid seed

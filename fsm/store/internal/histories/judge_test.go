@@ -112,8 +112,8 @@ func (j *judge) hear(d *defendant, when sample, now binding.Time) {
 	}
 	j.transcript.answer(d, h.found, now)
 
-	// Compare only the answers of the store and its restarted twin. Their warnings may differ, because a store need not keep its list of conflicts in the
-	// snapshot.
+	// Compare the answers of the store and its restarted twin, but not their warnings. The warnings may differ, because a store need not keep its list of
+	// conflicts in the snapshot.
 	if d.twin != nil && d.twin.answer() != d.answer {
 		j.convict(d, badRestart, fmt.Errorf("the restarted store says: %v", d.twin.answer()), now)
 	}

@@ -60,13 +60,13 @@ func (w *world) meet() {
 	}
 	for _, s := range w.servers {
 		s.wasAlone, s.isAhead = false, false
-		if w.software != dhcpd && w.oneIn(2) { // an agent that reads Kea through its commands makes a resync when the partners meet
+		if w.software != dhcpd && w.oneIn(2) { // an agent that uses Kea's commands makes a resync when the partners regain contact
 			w.resync(s)
 		}
 	}
 }
 
-// catchUpDHCPD lets the dhcpd s receive the change that its partner has not sent yet. If both have changed the lease, the later change wins.
+// catchUpDHCPD lets s, a dhcpd server, receive the change that its partner has not sent yet. If both have changed the lease, the later change wins.
 func (w *world) catchUpDHCPD(s *server) {
 	from := w.partner(s)
 	isLater := max(from.has.stamp, from.has.ended) > max(s.has.stamp, s.has.ended)
@@ -79,7 +79,7 @@ func (w *world) catchUpDHCPD(s *server) {
 	}
 }
 
-// catchUpKea lets the Kea s fetch its partner's lease, if that lease is newer or s has deleted its own. A deletion at the partner is not fetched.
+// catchUpKea lets s, a Kea server, fetch its partner's lease, if that lease is newer or s has deleted its own. A deletion at the partner is not fetched.
 func (w *world) catchUpKea(s *server) {
 	from := w.partner(s)
 	if s.wasAlone && !from.wasAlone { // s kept running while its partner was down, so only the partner fetches

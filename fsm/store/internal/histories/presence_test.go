@@ -5,7 +5,7 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// recentLook is the maximum age of an agent's newest look. With an older look, the agent counts as absent.
+// An agent counts as absent if its last look (its check of its server) is older than recentLook.
 const recentLook = 3 * second
 
 // presence tracks which agents are in contact with the cluster. It does not ask the store, so that all format levels are judged by the same standard.

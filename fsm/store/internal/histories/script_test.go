@@ -7,7 +7,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// follow runs a script in a new world, and returns the log. The seed decides the random choices of the model. It panics if a step is not possible.
+// follow runs a script in a new world, and returns the log. The seed decides the random choices of the model. The function panics if a step is not
+// possible.
 //
 // Commas separate the steps. A step is a word and a server, perhaps with a client and its port: "grant a12" lets server a grant the address to client 1 at
 // port 2.

@@ -44,8 +44,8 @@ func newSubject(k kind, level uint32) *subject {
 	return s
 }
 
-// freshLooks returns a set with a fresh look from every agent. The judge passes this set to its queries, so that any doubt in an answer comes from the
-// store's state, and not from an absent agent. The judge tracks absent agents separately, in presence.
+// freshLooks returns a set of proofs in which every agent has just checked its server. The judge passes this set to its queries, so that any doubt in an
+// answer comes from the store's state, and not from an absent agent. The judge tracks absent agents separately, in presence.
 func freshLooks(k kind) *proof.Set {
 	set := &proof.Set{Looks: map[string][]proof.Look{}}
 	for server := range k.serverCount() {
@@ -119,7 +119,7 @@ func (s *subject) doubts(v *store.View, host byte) bool {
 	return vacancy == binding.InDoubt
 }
 
-// denies reports whether a DHCPv4 query for the client gets "no lease". The client must not be the one that the stored lease names.
+// denies reports whether a DHCPv4 query for the client gets "no lease". Do not call it for the client that has the stored lease.
 func (s *subject) denies(client int) bool {
 	v := s.store.View()
 	defer v.Release()

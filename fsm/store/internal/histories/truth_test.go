@@ -61,8 +61,8 @@ func (t *truth) noteLease(a *act) {
 		u = &user{}
 		t.users[a.client] = u
 	}
-	// A server that has missed the client's move stores the former port again at a unicast renewal. No store can distinguish that from a real move back.
-	// So the right port then counts as not reported.
+	// A server that has missed the client's move stores the former port again at a unicast renewal. No store can distinguish that from a real move back. So
+	// the judge does not require the right port until that port is reported again.
 	misleads := t.hasPartners() && a.storedPort != 0 && a.storedPort != a.port
 	if u.port != a.port || misleads {
 		u.port, u.isPortKnown = a.port, false

@@ -53,7 +53,7 @@ type world struct {
 	mayGrantTwice bool
 	users         map[int]act // the newest lease of each client that uses the address
 
-	counter uint64 // the last number that was used for an epoch or a memory
+	counter uint64 // the last number that was used for agent.epoch or agent.memory
 	log     []event
 }
 
@@ -101,7 +101,7 @@ func (w *world) isInForce(s *server, l lease) bool {
 
 func (w *world) isLeased(s *server) bool { return w.isInForce(s, s.has) }
 
-// wait lets the given seconds pass, and then logs a sample, at which the judge checks the answers. In each second, the agents send their looks, and the
+// wait lets the given seconds pass, and then logs an event that makes the judge check the answers. In each second, the agents check their servers, and the
 // store gets a tick.
 func (w *world) wait(seconds int) {
 	for range seconds {

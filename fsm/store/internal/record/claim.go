@@ -175,8 +175,8 @@ func (e *Entry) FindHeirClaim() (claim Claim, found bool) {
 // SetExpiry sets when the server's version of the lease runs out. A claim stores whole seconds, so the expiry becomes the first whole second after t.
 func (x *Claim) SetExpiry(t binding.Time) { x.expires = uint32(min(max(t/1000+1, 0), math.MaxUint32)) }
 
-// SecondsAfter returns how many seconds the claim x expires after the claim of the lease's owner. The result is negative if x expires earlier. If both
-// versions of the lease have the same lifetime, the result is also the difference of their stamps.
+// SecondsAfter returns by how many seconds the claim x expires later than the claim of the lease's owner. The result is negative if x expires earlier. If
+// both versions of the lease have the same lifetime, the result is also the difference of their stamps.
 func (x *Claim) SecondsAfter(owner *Claim) int64 { return int64(x.expires) - int64(owner.expires) }
 
 // SetSecondsAfter sets the expiry of the claim x to the given number of seconds after the expiry of the owner's claim.

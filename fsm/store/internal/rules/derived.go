@@ -137,7 +137,7 @@ func (r *Derived) addIfNew(by *source.Reporter, reporter *copies.Reporter, hint 
 	return true
 }
 
-// adopt takes the facts of the reporter's source that belong to no running agent, and assigns them to the reporter's server. Otherwise no report would
+// adopt assigns to the reporter's server those facts of its source that belong to no agent, such as the facts from a command. Otherwise no report would
 // ever end these leases.
 func (r *Derived) adopt(by *source.Reporter, server *copies.Server) {
 	all := &r.at.facts
@@ -150,8 +150,8 @@ func (r *Derived) adopt(by *source.Reporter, server *copies.Server) {
 	}
 }
 
-// noteRepeated finds the earlier version of the reported lease e, and passes both versions to the source. The source compares them to detect whether its
-// server has lost data.
+// noteRepeated finds the earlier version of the reported lease e, and passes both versions to source.Reporter.NoteRepeated. That method compares them to
+// detect whether the server has lost data.
 func (r *Derived) noteRepeated(by *source.Reporter, report *copies.Fact, e *record.Entry) {
 	at := &r.at
 	if !at.isActive || !by.WatchesRepeats() {
@@ -235,7 +235,7 @@ func (r *Derived) EndReplaced(by *source.Reporter, key record.EntryKey) {
 	})
 }
 
-// changeLease finds the active lease with this key, calls change for each fact of that lease's client, and stores the result.
+// changeLease finds the active lease with this key, calls the function "change" for each fact of that lease's client, and stores the result.
 func (r *Derived) changeLease(by *source.Reporter, key record.EntryKey, change func(*copies.Fact)) {
 	at := r.loadKey(key)
 	if at == nil {
@@ -260,10 +260,10 @@ func (r *Derived) SettleDue(key record.EntryKey, old *record.Entry) (isSettled, 
 	return true, false
 }
 
-// IsDeleted always returns false. From level 15 on, deletions are recorded in the facts, and the patrol need not check for them.
+// IsDeleted always returns false. From level 15 on, deletions are recorded in the facts, so the caller need not check for them.
 func (r *Derived) IsDeleted(*record.Entry) bool { return false }
 
-// Tidy removes the facts that are no longer needed, from at most limit addresses. It reports whether more addresses have such facts.
+// Tidy removes the facts that are no longer needed, from at most "limit" addresses. It reports whether more addresses have such facts.
 func (r *Derived) Tidy(limit int) (more bool) {
 	for ; ; limit-- {
 		a, isDue := r.Table.NextDueFacts(r.Clock)
@@ -275,8 +275,8 @@ func (r *Derived) Tidy(limit int) (more bool) {
 	}
 }
 
-// reviewUnsettled derives the lease again for the addresses whose answer a look or a maintenance may have changed. It handles at most reviewAfterLook
-// addresses, and the next call continues with the rest.
+// reviewUnsettled derives the lease again for the addresses whose answer may change when an agent checks its server, or when a server goes into
+// maintenance. It handles at most reviewAfterLook addresses, and the next call continues with the rest.
 func (r *Derived) reviewUnsettled() {
 	for n := 0; n < reviewAfterLook && r.Table.NextFacts(&r.Review, copies.Differing); n++ {
 		r.load(&r.Review.Address)

@@ -60,7 +60,7 @@ func TestRestoredLeaseThatWasReleasedIsNoContest(t *testing.T) {
 }
 
 // In a split, two clients get the same prefix. When the pair heals, the winner's lease overwrites the loser's. Then the loser gets another prefix, and the
-// winner releases the first one. The loser must get the first prefix back only if its new prefix has another IAID.
+// winner releases the first one. If the loser's new prefix has the same IAID, the loser does not get the first prefix back. With another IAID, it does.
 func TestLoserThatGetsAnotherPrefixDoesNotComeBack(t *testing.T) {
 	for iaid, hasMovedOn := range map[uint32]bool{1: true, 2: false} {
 		s, loser, winner := newPairOfServers(), version{1, 1, 5}, version{2, 1, 10}

@@ -8,10 +8,10 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 )
 
-// This file decides when a lease ends because its time has run out. A Decision decides when a report or a sweep ends a lease. The functions that store an
-// end are in this file, whatever has caused the end.
+// This file decides when a lease expires. It also stores every end of a lease, whatever the cause. Whether a report or a sweep ends a lease is decided
+// elsewhere, behind the interface Decision.
 
-// EndMoved replaces the lease old by an end with the state Moved, so that the relays of its former link or port learn of the move. The caller must then
+// EndMoved replaces the lease "old" by an end with the state Moved, so that the relays of its former link or port learn of the move. The caller must then
 // store the new version of the lease.
 func (r *Rules) EndMoved(place uint64, duid []byte, old *record.Entry) {
 	r.StoreInferredEnd(nil, place, duid, old, binding.Moved)
@@ -23,8 +23,8 @@ func (r *Rules) staysOverdue(place uint64, duid []byte, e *record.Entry) bool {
 	return r.isOverdue(e) && !r.isSuperseded(place, duid, e)
 }
 
-// endIfDue checks a lease whose time for a check has come. It either ends the lease, or keeps the lease and sets the time of the next check. It returns
-// true if it has ended the lease.
+// endIfDue handles a lease that is due for a check, usually because it has run out. It either ends the lease, or keeps the lease and sets the time of the
+// next check. It returns true if it has ended the lease.
 func (r *Rules) endIfDue(key record.EntryKey) bool {
 	old, found := r.Table.Get(key)
 	if !found || old.Ended() {
@@ -61,14 +61,15 @@ func (r *Rules) StoreInferredEnd(by *source.Reporter, place uint64, duid []byte,
 	if reason != binding.Moved {
 		end.SetEnder(r.Sources.At(old.Source).ServerOf(old.Generation))
 	}
-	// The owner has only inherited the lease from a server that deleted it. So the server that last reported the lease is unknown.
+	// Here, old.Replaced means that the owner has only inherited the lease from a server that deleted it. So it is unknown which server last reported the
+	// lease.
 	if reason == binding.Reassigned && old.Replaced {
 		end.SetEnder(source.UnknownServer)
 	}
 	r.StoreEnd(by, place, duid, old, &end)
 }
 
-// StoreEnd replaces the active lease old by its end. The end is stored so that subscribers can read it. At level 14, the stored end also prevents a late
+// StoreEnd replaces the active lease "old" by its end. The end is stored so that subscribers can read it. At level 14, the stored end also prevents a late
 // report from bringing the lease back.
 func (r *Rules) StoreEnd(by *source.Reporter, place uint64, duid []byte, old, end *record.Entry) {
 	r.emitEnd(by, place, duid, old, end.State)

@@ -36,8 +36,8 @@ func beginEvent(e *record.Entry, duid []byte, source string, link netip.Prefix) 
 		Time: e.LastTransaction, Valid: e.Valid, DUID: duid, Chain: e.Chain, Options: e.Options}
 }
 
-// EmitBegin emits the Begin event of the new lease e. If the lease is clearly older than the time up to which its source was already proven, EmitBegin
-// also emits an Unseen event.
+// EmitBegin emits the Begin event of the new lease e. It also emits an Unseen event if the lease is reported too late: the agents had already proved that
+// the cluster had all leases up to a time well after the transaction of e.
 func (r *Rules) EmitBegin(place uint64, duid []byte, e *record.Entry) {
 	r.Emit(leaseevent.Begin, "", record.LinkOf(place), duid, e)
 	if c := &r.Sources.At(e.Source).Coverage; c.Seen != 0 && e.LastTransaction < c.Proven-leaseevent.Exactness {
@@ -72,9 +72,9 @@ func (r *Rules) EmitSettled(duid []byte, e *record.Entry) {
 }
 
 // EmitDeleted emits an Unseen event for the lease e, which one server has deleted. The lease stays active because another server still has it; the
-// parameter heir is that server's claim.
+// parameter "heir" is that server's claim.
 //
-// A sweep passes nil as the parameter by. In that case there is no event if the agent of the other server has looked recently.
+// A sweep passes nil as the parameter "by". In that case there is no event if the other server's agent has checked that server recently.
 func (r *Rules) EmitDeleted(by *source.Reporter, duid []byte, e *record.Entry, heir *record.Claim) {
 	if a := r.Sources.RunningAgent(heir.Source, heir.Generation); by != nil || a == nil || a.SeenUntil() < r.Clock-leaseevent.Exactness {
 		r.emitUnseen(leaseevent.Deleted, duid, e, cmp.Or(r.Sources.EndUnseenSince(by, e, binding.Deleted), r.Clock), e.Expiry())
@@ -87,7 +87,7 @@ func (r *Rules) emitEnd(by *source.Reporter, place uint64, duid []byte, e *recor
 		return
 	}
 	r.emitWithTimes(leaseevent.End, reason.String(), record.LinkOf(place), duid, e, r.Sources.EndUnseenSince(by, e, reason), 0)
-	if reason != binding.Reassigned { // then its client may still use it
+	if reason != binding.Reassigned { // after a reassignment the doubt stays, because the former client may still use the address
 		r.EmitSettled(duid, e)
 	}
 }

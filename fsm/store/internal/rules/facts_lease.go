@@ -62,7 +62,7 @@ func (r *Derived) mayHaveOtherLink() bool {
 	if at.report == nil || at.reportedPlace == at.Place || at.report.Server.Source != at.Entry.Source || !at.isOfStoredClient(at.report) {
 		return false
 	}
-	// If the report has inherited its relays from the stored lease, reportedPlace says nothing, because it was chosen without those relays.
+	// If the report has inherited its relays from the stored lease, ignore reportedPlace, because that place was chosen without those relays.
 	isOwnChain := at.report.HasPort || len(at.report.Chain) == 0
 	return isOwnChain && bytes.Equal(at.report.Chain, at.Entry.Chain) && bytes.Equal(at.report.LinkName, at.Entry.LinkName)
 }
@@ -91,8 +91,8 @@ func (r *Derived) noteSentAgain(e *record.Entry) {
 	})
 }
 
-// notePassed updates the statistics of a running sweep. It counts the stored lease if the sweep does not end it, but transfers it to another source or
-// agent. The parameter e is the new version of the lease.
+// notePassed updates the statistics of a running sweep. It counts the stored lease if that lease passes to another source or agent instead of ending. The
+// parameter e is the new version of the lease.
 func (r *Derived) notePassed(e *record.Entry) {
 	old := &r.at.Entry
 	switch src := r.Sources.At(old.Source); {
@@ -182,7 +182,7 @@ func (r *Derived) endLease(stored *table.Stored, reason binding.State) {
 	}
 	end := *old
 	end.State, end.Source, end.Generation = reason, at.by.Number, at.by.Generation
-	// Never date the end before the lease's last transaction. A router would take such an end for the end of another copy of the lease.
+	// Never date the end before the lease's last transaction. A router would assume that such an end belongs to another copy of the lease.
 	end.LastTransaction = max(record.ClampTime(at.end.Binding.LastTransaction), old.LastTransaction)
 	end.SetEnder(at.by.Session)
 	r.StoreEnd(at.by, stored.Place, stored.DUID, old, &end)

@@ -15,7 +15,7 @@ import (
 // site is the working state for the one address that is being changed: its facts, its entry in the table, and the cause of the change.
 type site struct {
 	address record.Address
-	// Facts that were made from a plain lease point into the table's memory. If hasHandle is set, Entry points into that memory too.
+	// Facts that expandLease has made point into the table's memory. If hasHandle is set, Entry points into that memory too.
 	facts copies.Facts
 
 	table.Stored // the active lease of the address, or its newest end if it has no active lease
@@ -126,8 +126,8 @@ func (r *Derived) loadFacts() {
 	at.facts.Remove(r.judgeAbsence)
 }
 
-// appendCounted appends to dst the generations that must be counted for the facts, so that their numbers are not reused. It leaves out facts that are
-// stored as claims in the lease, because the generations of claims are already counted.
+// appendCounted appends to dst the generations that the facts refer to. The store counts these references, so that it does not reuse a generation's number
+// too early. Facts that are stored as claims in the lease are left out, because claims are already counted.
 func appendCounted(dst []generation, all copies.Facts) []generation {
 	for i := range all {
 		if x := &all[i]; x.IsListed && !x.IsClaim {
@@ -151,7 +151,7 @@ func (r *Derived) factOf(server *copies.Server, duid []byte, e *record.Entry) co
 	return x
 }
 
-// tellsClientIDs reports whether the facts of a source must include DHCPv4 client-ids. They must if the source has several agents. In a split, its servers
+// tellsClientIDs reports whether the facts of a source need DHCPv4 client-ids. That is the case if the source has several agents. In a split, its servers
 // can give one address to two clients with the same MAC address, and only the client-ids distinguish these clients.
 func (r *Derived) tellsClientIDs(number uint16) bool { return r.Sources.At(number).HasSeveralAgents() }
 
@@ -269,8 +269,8 @@ func (r *Derived) isListedByAnother(x *copies.Fact) bool {
 	})
 }
 
-// leave records that the server of x no longer has that lease, because a resync did not list it. The parameter memory is the Memory of that resync, and
-// how is the kind of end that copies.Facts.Leave may give to x.
+// leave records that the server of x no longer has that lease, because a resync did not list it. The parameter "memory" is the Memory of that resync, and
+// "how" is the kind of end that copies.Facts.Leave may give to x.
 func (r *Derived) leave(x *copies.Fact, memory uint32, how copies.End) {
 	newest, _ := r.servers.NewestOrigin(x.Server)
 	r.at.facts.Leave(x, copies.Origin{Memory: memory, Session: newest.Session}, how, binding.Swept, r.Clock)

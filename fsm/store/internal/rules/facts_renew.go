@@ -37,10 +37,11 @@ func (r *Derived) renewPlain(by *source.Reporter, reporter *copies.Reporter, h *
 	return Changed, true
 }
 
-// findOwnCopy reports whether the shortcut can apply the report e to the plain lease old. For that, the reporting server must have a copy of old, and e
-// must repeat or renew that copy, judged both by stamp and by age.
+// findOwnCopy reports whether the shortcut can apply the report e to the stored lease "old". That is possible only if the reporting server has a copy of
+// that lease, and e repeats or renews the copy. Both the stamps and the transaction times are compared.
 //
-// If it returns true, findOwnCopy has also added the partner's claim to e, and has told the source which earlier version e repeats.
+// If it returns true, findOwnCopy has also added the partner's claim to e, and has passed the server's earlier version to source.Reporter.NoteRepeated if
+// the source needs it.
 func (r *Derived) findOwnCopy(by *source.Reporter, reporter *copies.Reporter, old, e *record.Entry) bool {
 	later := int64(int32(e.Stamp - old.Stamp))
 	isInOrder := later >= 0 && IsNear(e.LastTransaction, old.LastTransaction+binding.Time(later)*1000, 1000)

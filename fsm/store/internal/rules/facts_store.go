@@ -178,10 +178,10 @@ func (r *Derived) setPort(e *record.Entry, a *copies.Answer) {
 	}
 }
 
-// keepTimes gives the new version e the transaction time of the stored lease old, if both describe the same transaction.
+// keepTimes gives the new version e the transaction time of the stored lease "old", if both describe the same transaction.
 //
-// If isMonotone is true, keepTimes also does so if e is earlier than old, because a router ignores a lease that is older than the one it has. The lifetime
-// of e is then shortened, so that its expiry stays about the same.
+// If isMonotone is true, e also gets that time when its own time is earlier, because a router ignores a lease that is older than the one it has. The
+// lifetime of e is then shortened, so that its expiry stays about the same.
 func keepTimes(e, old *record.Entry, isMonotone bool) {
 	isSame := e.Stamp == old.Stamp && e.Valid == old.Valid
 	switch later := e.LastTransaction - old.LastTransaction; {
@@ -198,7 +198,7 @@ func keepTimes(e, old *record.Entry, isMonotone bool) {
 	}
 }
 
-// isVersionOf reports whether a claim in the lease e is enough to rebuild the times of the fact x. For that, x must have the same lifetime as e, and be
+// isVersionOf reports whether a claim in the lease e is enough to rebuild the times of the fact x. That is the case if x has the same lifetime as e, and is
 // from the same or an earlier transaction.
 func isVersionOf(x *copies.Fact, e *record.Entry) bool {
 	later := binding.Time(int32(x.Stamp-e.Stamp)) * 1000
@@ -209,7 +209,7 @@ func isVersionOf(x *copies.Fact, e *record.Entry) bool {
 }
 
 // isPlain reports whether the facts of the address need not be stored, because expandLease can rebuild them from the lease e and its claims. It ignores
-// history facts (see copies.Fact.IsHistory), which are stored in any case.
+// history facts (see copies.Fact.IsHistory), which can be stored beside the lease.
 func (r *Derived) isPlain(a *copies.Answer, e *record.Entry) bool {
 	isOwnersPort := func(x copies.Fact) bool { return x.Server == a.Owner.Server && bytes.Equal(x.Port, a.Port.Port) }
 	if e.IPv4() && a.Port != nil && !slices.ContainsFunc(r.at.facts, isOwnersPort) { // only a partner reported the port, and e cannot record that
@@ -270,7 +270,7 @@ func (r *Derived) pruneAndStore(a copies.Answer) {
 	r.storeFacts(at.facts, due)
 }
 
-// storeFacts replaces the stored facts of the loaded address by the parameter all. At the time due, Tidy checks the facts again.
+// storeFacts replaces the stored facts of the loaded address by the given facts. The parameter "due" is the time at which Tidy must check them again.
 func (r *Derived) storeFacts(all copies.Facts, due binding.Time) {
 	at := &r.at
 	r.count(at.counted, -1)

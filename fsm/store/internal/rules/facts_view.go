@@ -95,8 +95,8 @@ func (v FactsView) each(concern copies.Concern, f func(a *record.Address, all co
 	return count - min(count, mostRead)
 }
 
-// withholds reports whether the fact x forbids the answer "no lease". A server's remaining copy of an ended lease normally forbids that answer. The copy
-// is ignored if a look in s shows that an operator has declared the server down.
+// withholds reports whether the fact x forbids the answer "no lease". A server's remaining copy of an ended lease normally forbids that answer. The copy is
+// ignored if another agent's proof in s says that an operator has declared that server down.
 func withholds(x *copies.Fact, s *proof.Set, now binding.Time) bool {
 	declaresDown := func(l proof.Look) bool { return l.Partner == proof.Down && l.Agent != x.Server.Agent }
 	return x.Withheld && x.Expiry() > now && (x.Use != copies.Gone || !slices.ContainsFunc(s.Looks[x.Server.SourceName], declaresDown))
@@ -122,7 +122,7 @@ func (v FactsView) DoubtOfAddress(s *proof.Set, a netip.Addr, now binding.Time) 
 	return proof.Doubt{}
 }
 
-// DoubtOfClients is like DoubtOfAddress, but checks all withheld leases for which the function matches returns true. If more than mostRead addresses are
+// DoubtOfClients is like DoubtOfAddress, but checks all withheld leases for which the function "matches" returns true. If more than mostRead addresses are
 // withheld, it returns a doubt without checking them.
 func (v FactsView) DoubtOfClients(s *proof.Set, matches func(duid []byte, e *binding.Entry) bool, now binding.Time) (doubt proof.Doubt) {
 	count := v.Table.Sums.Facts[copies.Withheld]
