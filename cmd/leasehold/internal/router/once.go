@@ -113,8 +113,8 @@ func savedOverdue(stateFile string, now time.Time) (prefixes []netip.Prefix) {
 // onceRounds is the maximum number of rounds that syncOnce tries while no server answers. It tries again because the cluster may be electing a leader.
 const onceRounds = 3
 
-// syncOnce queries each link once, and changes the routes. The parameters replied and saved are leases from the state file. syncOnce first restores the
-// DHCP server's replies from the first list, and the leases themselves from the second list.
+// syncOnce queries each link once, and changes the routes. Before the queries, it restores the DHCP server's replies from the list "replied", and the leases
+// from the list "saved". Both lists come from the state file.
 func (s *service) syncOnce(ctx context.Context, replied, saved []*table.Lease) (Report, error) {
 	if err := s.initTable(replied, saved); err != nil {
 		return Report{}, err

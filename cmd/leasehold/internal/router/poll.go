@@ -36,9 +36,9 @@ func (s *service) newPoller(last round) *poller {
 	return p
 }
 
-// scheduleAfter sets the time of the next queries for changes. The parameter began is when the previous queries started. The interval has a random part,
-// so that routers that started together do not all ask at once. The interval is also at least twice as long as the previous queries took. So a router with
-// thousands of links spends at most half of its time on these queries.
+// scheduleAfter sets the time of the next queries for changes. "began" is when the previous queries started. The interval has a random part, so that routers
+// that started together do not all ask at once. A router with thousands of links gets a longer interval, so that it spends at most half of its time on these
+// queries.
 func (p *poller) scheduleAfter(began time.Time) {
 	p.due = began.Add(max(changesInterval-rand.N(changesInterval/7), 2*time.Since(began)))
 }
@@ -76,9 +76,8 @@ func (p *poller) askForChanges(ctx context.Context, keep *requestor.Connections)
 	}
 }
 
-// askForNewClients sends a query by client-id for each client that has just got a reply from the DHCP server, unless the table already has the client's
-// leases. The queries for changes would find these leases too late, or never. They never find a client that has moved here from another router if Kea uses
-// its lease cache, because Kea then stores no change.
+// askForNewClients sends a query by client-id for each client that has just got a reply from the DHCP server, unless the table already has the client's leases.
+// The queries for changes would find these leases too late, or never: with its lease cache, Kea stores no change when a client moves here from another router.
 func (p *poller) askForNewClients(ctx context.Context, keep *requestor.Connections) {
 	for range len(p.newClients) {
 		c, isKnown := <-p.newClients, false

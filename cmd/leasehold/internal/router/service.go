@@ -176,8 +176,8 @@ func (s *service) Run(ctx context.Context) error {
 	return errors.Join(err, watchErr)
 }
 
-// initTable fills the table at the start. It reads the kernel's routes, and then restores data from two lists of leases. From the parameter replied it
-// restores only the DHCP server's replies. From the parameter saved it restores the leases themselves.
+// initTable fills the table at the start. It reads the kernel's routes. Then it restores only the DHCP server's replies from the list "replied", and the leases
+// themselves from the list "saved".
 func (s *service) initTable(replied, saved []*table.Lease) error {
 	if err := s.readKernel(true); err != nil {
 		return err

@@ -10,9 +10,9 @@ import (
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
-// This file pairs each reply with the client's message that it answers, because only that message shows for certain which interface the client is on. A
-// reply names the interface by an address or an Interface-Id. When the reply arrives, that address or Interface-Id may already belong to a newer session.
-// Also, anybody can send a forged reply that answers no message.
+// This file pairs each reply with the client's message that it answers, because only that message shows for certain which interface the client is on. A reply
+// names the interface by an address or an Interface-Id. When the reply arrives, that address or Interface-Id may already belong to the next customer's PPP
+// session. Also, anybody can send a forged reply that answers no message.
 
 const (
 	// A client's message is remembered for at least requestAge. It may be forgotten sooner if mostRequests newer messages arrive.
@@ -45,8 +45,8 @@ type matcher struct {
 
 func newMatcher() *matcher { return &matcher{seed: maphash.MakeSeed(), newer: map[request]arrival{}} }
 
-// take processes one DHCPv6 message from the address source. If the message is a reply that answers an earlier message and grants a lease, take returns
-// the exchange. Otherwise it returns nil.
+// take processes one DHCPv6 message, whose sender is "source". If the message is a reply that answers an earlier message and grants a lease, take returns the
+// exchange. Otherwise it returns nil.
 func (m *matcher) take(message []byte, source netip.Addr, got arrival) *table.Exchange {
 	if got.at.Sub(m.newerSince) > requestAge || len(m.newer) >= mostRequests {
 		m.newer, m.older, m.newerSince = map[request]arrival{}, m.newer, got.at

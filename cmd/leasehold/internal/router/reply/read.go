@@ -25,8 +25,7 @@ const (
 	receiveBuffer = 8 << 20 // the requested size of the socket's buffer in octets; the kernel limits it to net.core.rmem_max
 )
 
-// Read calls the function found for each exchange in which a server grants a lease. It runs until ctx ends, and then returns nil. It needs the capability
-// CAP_NET_RAW.
+// Read calls "found" for each exchange in which a server grants a lease. Read runs until ctx ends, and then returns nil. It needs the capability CAP_NET_RAW.
 //
 // Read uses a raw socket, which gets only the packets that are addressed to this machine and have passed its firewall. A packet socket would also cost
 // time for each packet that the router forwards.
@@ -63,8 +62,8 @@ func Read(ctx context.Context, found func(*table.Exchange)) error {
 	}
 }
 
-// receive waits for a packet, and returns its length, its source and the index of its interface. It calls recvmsg directly, because package net would also
-// look up the name of the interface. After each new session, that lookup would list all interfaces again.
+// receive waits for a packet, and returns its length, its source and the index of its interface. receive calls recvmsg directly, because package net would also
+// look up the name of the interface. That lookup would list all interfaces again after each new PPP session.
 func receive(raw syscall.RawConn, packet, control []byte) (n int, source netip.Addr, index int, err error) {
 	var controlSize int
 	var from unix.Sockaddr

@@ -43,9 +43,9 @@ func (t *Table) Problems() iter.Seq[Problem] {
 }
 
 // explainSession returns the placement x of the lease l, with a more exact cause if the problem concerns a session. The customer may have hung up
-// (SessionOver), or may be in a session that has no route (NoProof). The parameter unrouted is the oldest session without a route, or nil.
+// (SessionOver), or may be in a session that has no route (NoProof). "unrouted" is the oldest session without a route, or nil.
 func (t *Table) explainSession(l *Lease, x placement, unrouted *port) placement {
-	// The session that fits the relay data already has routes, so it belongs to another customer.
+	// If the session that fits the relay data already has routes, that session belongs to another customer.
 	if x.cause == NoProof && len(t.routesOn[t.byName[x.dependencies[0].name]]) > 0 {
 		x.cause = SessionOver
 	}

@@ -227,7 +227,7 @@ func (t *Table) removeLease(p netip.Prefix) {
 	delete(t.doubts, p)
 	t.leaseTree.Delete(p)
 	t.countInterfaceID(l, -1)
-	t.park(p, l.Reply) // keep the reply: it may be for the next lease of the prefix, and may have arrived before the end of this lease
+	t.park(p, l.Reply) // keep the DHCP server's reply: it may already be for the next lease of the prefix
 	t.dirty[p] = struct{}{}
 	t.version++
 	if l.Overdue {

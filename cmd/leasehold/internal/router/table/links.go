@@ -50,10 +50,11 @@ func (t *Table) identifiesPort(a netip.Addr) bool {
 	return l != nil && l.departed[a]
 }
 
-// needsID reports whether the link-address a is not enough to identify an interface, so that a lease also needs an Interface-Id. This is the case if
-// several interfaces have had the address at the same time. The result stays true even while only one interface has the address, for example early after a
-// start. An address that moves between two interfaces is also on both for a moment. needsID returns false for such an address, and recognizes it because
-// all its leases have the same Interface-Id.
+// needsID reports whether a lease needs an Interface-Id to identify its interface, because the link-address "a" has been on several interfaces at the same
+// time. The result stays true even while only one interface has the address, for example soon after a start.
+//
+// An address that moves is also on two interfaces for a moment. To exclude that case, the leases of the address must have different Interface-Ids, unless
+// sessions share the address.
 func (t *Table) needsID(a netip.Addr) bool {
 	isOfSessions := t.sessionAddresses[a] && !t.config.SubscriberAddresses
 	return t.sharedAddresses[a] && (isOfSessions || len(t.idsAt[a]) > 1)

@@ -14,8 +14,8 @@ import (
 // This file handles partial answers. A node gives a partial answer if it is cut off from the cluster, or gets no updates from an agent. The answer has the
 // leases that the node last knew. The router's own leases may be newer, so a partial answer only fills gaps in the table.
 
-// The table remembers an ended lease for Config.Grace, but at least for minEndMemory and at most for maxEndMemory. minEndMemory equals the default time
-// for which a node gives partial answers.
+// The table remembers an ended lease for Config.Grace, but at least for minEndMemory and at most for maxEndMemory. minEndMemory is how long a node keeps giving
+// partial answers by default.
 const minEndMemory, maxEndMemory = 24 * time.Hour, 7 * 24 * time.Hour
 
 // PartialAnswer returns a function that stores the clients of one partial answer for a link. asked is when the query was sent.

@@ -105,7 +105,8 @@ func (t *Table) placeByRelayData(l *Lease, levels []Level) placement {
 	inner := clientLink(levels[1:])
 	i, x := t.ingressPort(levels[0], inner)
 	if i == nil {
-		// The placement also depends on the peer-address. If an uplink gets that address, ownLevel will treat this level as written by an upstream relay.
+		// The placement also depends on the peer-address. If one of this router's uplinks gets that address, ownLevel will conclude that an upstream relay
+		// wrote this level.
 		if x.dependencies[1] = linkDependency(levels[0].Peer); inner.IsValid() {
 			x.why += "; if a relay is between this router and the DHCP server, set upstream_relays"
 			if x.cause == NoAddress {
@@ -120,8 +121,8 @@ func (t *Table) placeByRelayData(l *Lease, levels []Level) placement {
 	return t.routeOn(l, levels[0].Peer, i)
 }
 
-// mayRelayFor reports whether a further relay behind the interface i is allowed to use the link-address in the parameter link. That parameter is zero if
-// no further relay has written a link-address, and the result is then true.
+// mayRelayFor reports whether a further relay behind the interface i is allowed to use the link-address "link". If no further relay has written a link-address,
+// "link" is zero and the result is true.
 func (t *Table) mayRelayFor(i *port, link netip.Addr) bool {
 	if !link.IsValid() || i.isOn(link) {
 		return true
@@ -143,7 +144,7 @@ func (t *Table) ownLevel(levels []Level) (own int) {
 	return own
 }
 
-// isUplink reports whether a is the router's address on an interface without customers.
+// isUplink reports whether the address "a" is one of the router's own, on an interface without customers.
 func (t *Table) isUplink(a netip.Addr) bool {
 	return len(t.own[a]) > 0 && (len(t.byAddress[a]) == 0 || t.listsUplinks())
 }

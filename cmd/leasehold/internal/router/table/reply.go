@@ -91,8 +91,8 @@ func (t *Table) findReply(l *Lease) *Reply {
 
 func (r *Reply) isFor(l *Lease) bool { return r != nil && bytes.Equal(r.DUID, l.DUID) }
 
-// isReassigned reports whether a reply shows that the DHCP server has given the prefix of l to another client, after the last transaction of l. The
-// cluster has not reported that new lease yet.
+// isReassigned reports whether the DHCP server has given the prefix of l to another client since the last transaction of l. Only the server's reply shows this:
+// the cluster has not reported the new lease yet.
 func (t *Table) isReassigned(l *Lease) bool {
 	r := t.parked[l.Prefix]
 	return r != nil && !r.isFor(l) && r.At.Sub(l.transactionTime) > ageRounding
@@ -118,9 +118,10 @@ func (t *Table) ownLevels(l *Lease) []Level {
 	return l.Levels[t.ownLevel(l.Levels):]
 }
 
-// RestoreReplies restores the DHCP server's replies from the leases of the state file. Call it after Update and SetRoutes, and before Restore. It also
-// creates a reply for each lease whose kernel route leads to a session, because that route may be newer than the file. The kernel removes such a route
-// when the session ends. So a route that still exists was proven for the current session, and is as good a proof as a reply.
+// RestoreReplies restores the DHCP server's replies from the leases of the state file. Call it after Update and SetRoutes, and before Restore.
+//
+// If the kernel's route of a lease leads to a session, RestoreReplies creates a reply from that route, which may be newer than the file. The kernel removes
+// such a route when the session ends. So a route that still exists proves, as a reply does, that the client is in the current session.
 func (t *Table) RestoreReplies(saved []*Lease) {
 	for _, l := range saved {
 		if i := t.ports[t.installed[l.Prefix].Index]; !l.Ended && i != nil && i.isCustomerSession() && len(t.ownLevels(l)) > 0 {

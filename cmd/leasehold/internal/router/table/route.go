@@ -10,7 +10,7 @@ type Route struct {
 	Prefix netip.Prefix
 	// Via is the next hop, without a zone. In a host route without a gateway, Via is the destination itself. In an unreachable route, Via is zero.
 	Via     netip.Addr
-	Index   int // of the interface; 0 in an unreachable route
+	Index   int // the index of the outgoing interface; 0 in an unreachable route
 	Metric  uint32
 	Altered bool // another program has given it further next hops, an expiry or the like
 }

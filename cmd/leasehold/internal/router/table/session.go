@@ -14,10 +14,10 @@ const (
 	kernelRounding = 30 * time.Millisecond
 )
 
-// writing holds what the table knows about when the DHCP server wrote a lease's relay data. It is zero for a lease that was restored from the state file.
+// writing describes when the DHCP server wrote a lease's relay data, as far as the table knows. It is zero for a lease from the state file.
 type writing struct {
-	// after is a time at which the leasequery servers still had other relay data, or no lease. It is zero if the first answer for the link already had
-	// this relay data.
+	// The relay data was written later than "after": at that time, the leasequery servers still had other relay data, or no lease. "after" is zero if the first
+	// answer for the link already had this relay data.
 	after       time.Time
 	transaction time.Time // the time of the last transaction, according to the first report that had this relay data
 	seen        time.Time // when that first report arrived
@@ -69,8 +69,8 @@ func (t *Table) isProven(l *Lease, levels []Level, session *port) bool {
 	return true
 }
 
-// noteWriting sets l.written for the lease l, which was reported at the time now. The parameter old is the stored lease of the prefix. The parameter same
-// is true if old and l have the same client.
+// noteWriting sets l.written for the lease l, which was reported at the time "now". "old" is the stored lease of the prefix, and "same" is true if both leases
+// have the same client.
 func (t *Table) noteWriting(l, old *Lease, same bool, now time.Time) {
 	if same && sameLevels(l.Levels, old.Levels) {
 		l.written = old.written
@@ -87,8 +87,8 @@ func (t *Table) noteWriting(l, old *Lease, same bool, now time.Time) {
 	}
 }
 
-// noteSession records when a session has ended, and which addresses sessions have. It is called when a port is added, changed or removed. The parameters
-// old and p are the port before and after the change, and each may be nil.
+// noteSession records when a session has ended, and which addresses sessions have. It is called when an interface is added, changed or removed. "old" and p are
+// the interface before and after the change, and each may be nil.
 func (t *Table) noteSession(old, p *port) {
 	if old != nil && old.isCustomerSession() && (p == nil || !p.wasUpAt(old.PeerSince) || p.key() != old.key()) {
 		t.sessionEnds[old.key()] = t.now()

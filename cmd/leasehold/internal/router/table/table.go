@@ -65,7 +65,7 @@ type Lease struct {
 	// Reply is the DHCP server's last reply for this lease. If it is set, its levels are used instead of Levels. It is nil if this router has seen no
 	// reply, or if the reply adds no information.
 	Reply *Reply `json:"reply,omitempty"`
-	// Missed is true if the last transaction happened before this service began to read the DHCP server's replies.
+	// Missed is true if the last transaction happened while this service was not running, so that the service could not see the DHCP server's reply.
 	Missed bool `json:"missed,omitempty"`
 
 	// Ended marks a note that the prefix had no lease on this router at the time Until. Older releases take it for a lease that has run out.
@@ -124,7 +124,7 @@ type Table struct {
 	sessionEnds      map[string]time.Time
 	now              func() time.Time
 
-	// The code for the field parked is in reply.go.
+	// The code for the field "parked" is in reply.go.
 	parked  map[netip.Prefix]*Reply // the DHCP server's replies for which the table has no matching lease yet
 	started time.Time               // when Restore was called; this process has read no reply before that time
 

@@ -82,8 +82,8 @@ func (r rig) apply(asked string, clients ...*requestor.Client) {
 	}
 }
 
-// reply passes a DHCP exchange to the table, and returns the result of NoteExchange. The parameters from and server are interface indexes: the client's
-// message arrived on the first, and the server's reply on the second.
+// reply passes a DHCP exchange to the table, and returns the result of NoteExchange. The client's message arrived on the interface with the index "from", and
+// the server's reply on the interface with the index "server".
 func (r rig) reply(duid, prefix string, from, server int, at time.Time, via ...string) bool {
 	return r.NoteExchange(&Exchange{DUID: []byte(duid), Prefixes: []netip.Prefix{netip.MustParsePrefix(prefix)},
 		Levels: levelsOf(client(duid, "", 0, via...)), Client: from, Server: server, Asked: at, Answered: at})
