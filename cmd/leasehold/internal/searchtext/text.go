@@ -76,8 +76,8 @@ func Read(text string) (t Text, err error) {
 	return t, nil
 }
 
-// Quote returns a search text that finds the identifier id of an access line, such as a port or a remote-id. If needed, it marks or encodes id, so that
-// Read does not take id for an address or for hex octets. id must be a result of clientinfo.Printable.
+// Quote returns a search text that finds "id", an identifier of an access line such as a port or a remote-id. If needed, Quote marks or encodes the identifier,
+// so that Read does not take it for an address or for hex octets. Pass only a result of clientinfo.Printable.
 func Quote(id string) string {
 	t, err := Read(id)
 	switch {

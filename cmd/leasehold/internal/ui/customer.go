@@ -68,7 +68,7 @@ func describeLeaseCount(c clientinfo.Customer) string {
 	return of("IPv6") + " and " + of("IPv4")
 }
 
-// relayCell returns the name of a lease's relay, or else its address.
+// relayCell returns a cell with the name of a lease's relay, or with the relay's address if the relay has no name.
 func relayCell(path clientinfo.Path) cell {
 	name, address := path.Relay()
 	if name == "" {

@@ -33,6 +33,6 @@ func exportPage(clients []clientinfo.Client, answer *adminv1.FindResponse) *page
 	return &page{Verdict: newVerdict(note, formatCount(len(t.Rows), "lease", "leases"), ""), export: t}
 }
 
-// lacksLeases reports whether the search may have left out active leases of a client. A search leaves out ended leases first, so no active lease is
-// missing while the client still has an ended lease.
+// lacksLeases reports whether the search may have left out active leases of a client. A search leaves out ended leases first. So if the answer still lists an
+// ended lease, no active lease is missing.
 func lacksLeases(c clientinfo.Client) bool { return c.LeftOut > 0 && len(c.Ended) == 0 }

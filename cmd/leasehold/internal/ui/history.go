@@ -61,8 +61,8 @@ func (s *Server) searchAt(r *request, words string) *page {
 	return p
 }
 
-// addHistory searches the archive for each text in questions, and adds a table with the result to the page. If a text identifies a client, and earlier
-// tables already show all leases of that client, no table is added.
+// addHistory searches the archive for each text in "questions", and adds a table with the result to the page. It adds no table for a client whose leases are
+// all in earlier tables.
 func (s *Server) addHistory(r *request, p *page, questions []string) {
 	if s.cfg.History == "" {
 		return
@@ -122,8 +122,8 @@ func relayNamer(r *request, clients []clientinfo.Client) func(archive.Holder) st
 		}
 		names.Add(x.GetName(), x.GetRelayId(), prefixes...)
 	}
-	// current has the relay's name for each active lease, by address or prefix. It is needed because the policy may identify a relay only by the relay's
-	// own address, and the archive does not store that address.
+	// The map "current" has the relay's name for each active lease, by address or prefix. The map is needed because the policy may identify a relay only by the
+	// relay's own address, which the archive does not store.
 	current := map[string]string{}
 	for _, c := range clients {
 		for _, l := range c.InForce() {

@@ -163,7 +163,7 @@ func subjectCell(about, name string) cell {
 	case diagnose.Node:
 		return link(name, "nodes")
 	case diagnose.Link:
-		if _, err := netip.ParsePrefix(name); err != nil { // only a link with a prefix has a page
+		if _, err := netip.ParsePrefix(name); err != nil { // a network link has its own page only if its name is a prefix
 			return link(name, "links")
 		}
 		return link(name, linkHref(name))
@@ -211,7 +211,7 @@ func leaderlessSentence(o *adminv1.Overview) string {
 	return "The nodes that answer have no leader, so nothing here is up to date."
 }
 
-// doubtWithoutLeader adds a warning to the page if the nodes have no leader, and then changes the state good to unknown. Call it for a page whose counts
+// doubtWithoutLeader adds a warning to the page if the nodes have no leader. In that case, the state "good" becomes "unknown". Call it for a page whose counts
 // come from one node's copy of the leases, because that copy may be outdated.
 func (p *page) doubtWithoutLeader(r *request) {
 	if why := leaderlessSentence(r.view.overview); why != "" {

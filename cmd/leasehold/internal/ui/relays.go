@@ -50,8 +50,8 @@ func firstFailed(steps []diagnose.Step) int {
 	return slices.IndexFunc(steps, func(s diagnose.Step) bool { return s.State == diagnose.Failed })
 }
 
-// isRehearsed reports whether the step s has failed in the rehearsal, the node's check of what a query of the relay would get. The relay itself may never
-// have sent a query, so the page must say what the relay "would get", not what it "gets".
+// isRehearsed reports whether the step s has failed in the rehearsal. The rehearsal is a node's prediction of which leases the relay would get. The relay
+// itself may never have sent a query, so the page must say what the relay "would get", not what it "gets".
 func isRehearsed(r *adminv1.Relay, s diagnose.Step) bool {
 	return s.Finding == diagnose.RelayIncomplete && diagnose.ProblemOf(r, adminv1.RelayProblem_HIDDEN) != nil
 }
@@ -184,8 +184,8 @@ func unreachableNodesNote(report *adminv1.RelayReport) string {
 	return "No answer from " + strings.Join(names, ", ") + ": what was asked there is missing here."
 }
 
-// relayHandle returns a name or an address that identifies only this relay. It returns the name only if the policy lists the relay by that name. Other
-// relays are identified by an address, because several of them may have their name from the same certificate.
+// relayHandle returns a text that identifies only this relay: its name if the policy lists the relay, and otherwise its address. Relays outside the policy may
+// share a name, because they may use the same certificate.
 func relayHandle(x *adminv1.Relay) string {
 	if x.GetConfigured() {
 		return x.GetName()
@@ -219,7 +219,7 @@ func (s *Server) relayPage(r *request) *page {
 	if len(found) > 1 && relayHandle(found[0]) != name {
 		p := matchingRelaysPage(r, relayList{report, found}, "Each address that asks is a relay of its own.")
 		for _, row := range p.Tables[0].Rows {
-			// This row is the policy's entry for the name, which has further leases. Its link would lead back to this page, so link to the leases instead.
+			// One row may be the policy's entry itself, with further leases. That row's link would lead back to this page, so link to the leases instead.
 			if row[0].Href == subjectCell(diagnose.Relay, name).Href {
 				row[0].Href = relayLeasesHref(name)
 			}

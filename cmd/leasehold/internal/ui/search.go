@@ -131,7 +131,7 @@ func (s *Server) resultsPage(r *request, words string, answer *adminv1.FindRespo
 		for _, c := range customers[0] {
 			questions = append(questions, c.ID())
 		}
-		// Search the archive for the shorter ids first. A MAC address finds all leases that a DUID made from it finds, and more.
+		// Search the archive for the shorter ids first. A search for a MAC address also finds the leases of each DUID that contains this address.
 		slices.SortStableFunc(questions[1:], func(a, b string) int { return len(a) - len(b) })
 	default:
 		headline := formatCount(len(customers), "customer matches", "customers match")
@@ -180,8 +180,8 @@ func searchLink(s string) cell {
 	return ident(s).withLink("search?q=" + url.QueryEscape(s))
 }
 
-// lineLink returns a link to the search for an identifier of an access line, such as a port or a remote-id. It passes the identifier through
-// searchtext.Quote, because the search could otherwise read it as an address or as hex octets.
+// lineLink returns a link to the search for an identifier of an access line, such as a port or a remote-id. The identifier is quoted, because the search could
+// otherwise read it as an address or as hex octets.
 func lineLink(id string) cell {
 	if id == "" {
 		return cell{}
