@@ -5,17 +5,16 @@ import (
 	"time"
 )
 
-// This file computes which changes the agents must have delivered to the cluster by now, and which changes the agents could not read.
+// This file computes which changes are past their deadline for delivery to the cluster, and which changes the agents could not read.
 
-// hasDelivered reports whether an answer that ends now must include what the server did at the time t. It allows for the slowest answer: even that
-// answer's query must have been sent after the deadline for delivering the change.
+// hasDelivered reports whether an answer that ends now is required to include what the server did at the time t. That is the case if the deadline for
+// delivering the change passed before the query was sent, even for the slowest possible answer.
 func (s *server) hasDelivered(t time.Time) bool {
 	return t.Before(s.delivered) && time.Since(s.resumed) > bulkPatience && time.Since(t) > bulkPatience+promptly
 }
 
-// hasOffered reports whether a complete answer must include what the server s did at the time t. The parameter asked is when the query was sent. The
-// result also applies to the first answer after the nodes' processes were down, because that answer waits for the agents (docs/failures.md, After the
-// outage).
+// hasOffered reports whether a complete answer is required to include what the server s did at the time t. "asked" is when the query was sent. The requirement
+// holds even for the first answer after the nodes' processes were down, because that answer waits for the agents (docs/failures.md, After the outage).
 func (w *world) hasOffered(s *server, t, asked time.Time) bool {
 	worksNow := slices.ContainsFunc(w.majorities[:], func(m spell) bool { return m.covers(time.Now()) })
 	isQuiet := asked.Sub(w.nodeTrouble) > halfLineFailover && !slices.ContainsFunc(w.nodes[:], w.mayDetainAgent)
@@ -34,7 +33,7 @@ func (s *server) isWatchedLive() bool {
 	return isNormal && s.proves() && !s.hasUndeliveredLoss()
 }
 
-// noteDeliveries records which leases of the pair's servers the cluster must have received by now.
+// noteDeliveries records which leases of the pair's servers are past their deadline for delivery to the cluster.
 func (p *pair) noteDeliveries() {
 	if p.anyServer(func(s *server) bool { return !s.isWatchedLive() }) {
 		p.troubled = time.Now()
@@ -53,13 +52,13 @@ func (p *pair) noteDeliveries() {
 	}
 }
 
-// noteGaps records which changes the server's agent could not read between its last delivery and the time due. If the agent has missed the end of a lease,
+// noteGaps records which changes the server's agent could not read between its last delivery and the time "due". If the agent has missed the end of a lease,
 // the cluster must assume that the server has lost that lease (docs/ipv4.md, A source in doubt).
 func (s *server) noteGaps(due time.Time) {
 	p := s.pair
 	began := p.world.agents[s.index].since
-	// After a break in the deliveries, the cluster must assume that the two DHCPv6 servers exchanged leases during the break. It may then keep a released
-	// lease until both servers report the release (docs/lease-ends.md).
+	// After a break in the deliveries, the cluster cannot rule out that the two DHCPv6 servers exchanged leases during the break. The cluster may then keep a
+	// released lease until both servers report the release (docs/lease-ends.md).
 	mayHaveMetUnseen := !p.ipv4 && due.Sub(s.delivered) > askPause && p.met.Before(began.Add(askPause))
 	for _, l := range p.leases {
 		l.unseenLoss = l.unseenLoss || mayHaveMetUnseen
@@ -88,7 +87,7 @@ func (s *server) hidesExpiry(l *lease) bool {
 	return !s.pair.ipv4 && wasDelivered && !l.released && l.until.Before(s.cleaned)
 }
 
-// noteDelivery records that the cluster must have received everything that the server did before the time due.
+// noteDelivery records that the cluster is required to have everything that the server did before the time "due".
 func (s *server) noteDelivery(due time.Time) {
 	if due.Sub(s.delivered) > promptly {
 		s.resumed = time.Now()

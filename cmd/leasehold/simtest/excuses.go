@@ -70,7 +70,7 @@ func (w *world) excuseIncomplete(a *answer) excuse {
 		return slowDisk
 	case !p.isWatched():
 		return noLook
-	// The cases below only prevent the agents from checking their servers for new leases during a query. Only DHCPv4 answers wait for that check.
+	// The cases below only hinder a look, which is an agent's check of its server for new leases. Only DHCPv4 answers wait for a look.
 	case !p.ipv4:
 		return ""
 	case w.isCutOffFromLeader(n):
@@ -127,8 +127,8 @@ func (w *world) excuseWithheldLease(a *answer, l *lease) excuse {
 func (p *pair) excuseWrongLease(l *lease, h holder) excuse {
 	hasOnlyLostPort := p.dhcpd && h.client == l.client && h.port == 0
 	switch {
-	// In a dhcpd pair, the partner's copy of a lease has no port (docs/isc-dhcpd.md, A failover pair). The cluster may have only that copy after its own
-	// has run out.
+	// In a dhcpd pair, the partner's copy of a lease has no port (docs/isc-dhcpd.md, A failover pair). After the copy with the port has run out, the cluster
+	// may have only the partner's copy.
 	case hasOnlyLostPort && l.lapsed && !p.agreesOn(l):
 		return ranOut
 	case p.mayPreferRival(l, h):
@@ -139,8 +139,8 @@ func (p *pair) excuseWrongLease(l *lease, h holder) excuse {
 	return p.excuseLostLease(l)
 }
 
-// excuseWrongTime returns the excuse for an answer that has the wrong end time for a lease, or "" if there is no excuse. The parameter late is how much
-// later the lease ends in the answer than at its server. It is negative if the lease ends too early.
+// excuseWrongTime returns the excuse for an answer that has the wrong end time for a lease, or "" if there is no excuse. "late" is how much later the lease
+// ends in the answer than at its server, and is negative if the lease ends too early.
 func (p *pair) excuseWrongTime(l *lease, late time.Duration) excuse {
 	w := p.world
 	switch {

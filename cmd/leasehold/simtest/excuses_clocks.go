@@ -4,8 +4,8 @@ import "time"
 
 // This file decides which errors in an answer a wrong clock can explain (docs/failures.md, Wrong clocks).
 
-// noteClocks adds an address to p.misdated if a server's clock is wrong now, or was wrong when the server wrote the time of the address's lease. The
-// address stays in p.misdated until both agents have delivered a later renewal.
+// noteClocks adds the address of a lease to p.misdated if a server's clock is wrong now, or was wrong when the server wrote the lease's timestamp. The address
+// stays in p.misdated until both agents have delivered a later renewal.
 func (p *pair) noteClocks() {
 	hasWrongClock := p.anyServer(func(s *server) bool { return s.computer.clockOffset() != 0 })
 	for _, l := range p.leases {
@@ -101,8 +101,8 @@ func (w *world) mayEndEarly(t time.Time) bool {
 	return !t.IsZero() && time.Until(t) < early
 }
 
-// mayHaveEndedByDrift reports whether the cluster may have ended the lease early, because cluster time has followed a wrong clock. The cluster may not
-// have the last renewal, so the function also checks the earlier end times that the cluster may have.
+// mayHaveEndedByDrift reports whether the cluster may have ended the lease early, because cluster time has followed a wrong clock. It also checks the lease's
+// earlier end times, in case the last renewal has not reached the cluster.
 func (p *pair) mayHaveEndedByDrift(l *lease) bool {
 	w := p.world
 	switch {
@@ -131,8 +131,8 @@ func (p *pair) isOverdueByJump(l *lease) bool {
 	return p.ipv4 && l.began.Before(jumped) && p.anyServer(func(s *server) bool { return !s.hasDelivered(jumped) })
 }
 
-// ownClockError returns how far a node's clock is ahead, if the node must rely on that clock. This is the case if the node has not been up to date with
-// the cluster since its start. Otherwise the result is 0.
+// ownClockError returns how far a node's clock is ahead. It returns 0 if the node has been up to date with the cluster since its start, because the node then
+// does not rely on its own clock.
 func (n *node) ownClockError() time.Duration {
 	if n.lastComplete.Before(n.started) {
 		return max(n.computer.clockOffset(), 0)

@@ -26,8 +26,8 @@ func (l *lease) isDeleted() bool {
 	return (l.mayBeEnded && l.isGivenUp()) || l.isOnlyGrantedAgain()
 }
 
-// isOnlyGrantedAgain reports whether the only remaining copy of a lease is a new grant that the cluster may not have yet. A server has granted the lease
-// again while it was alone, its partner does not have the lease any more, and the agent has not delivered the new grant.
+// isOnlyGrantedAgain reports whether the only remaining copy of a lease is a new grant that the agent may not have delivered yet. This happens if a server
+// grants the lease again while it is alone, and its partner's copy is gone.
 func (l *lease) isOnlyGrantedAgain() bool {
 	s := l.grantedAgain
 	return s != nil && l.mayBeEnded && s.partner().records[l.address].lease != l && !s.hasDelivered(s.records[l.address].since)
@@ -81,8 +81,8 @@ func (p *pair) mayBeAtAbsentServer(l *lease) bool {
 	})
 }
 
-// isRemovedEverywhere reports whether every server that had the lease has removed it after its release, and the agents must have delivered each removal by
-// now.
+// isRemovedEverywhere reports whether every server that had the released lease has removed it, and each removal is past its deadline for delivery to the
+// cluster.
 func (l *lease) isRemovedEverywhere() bool {
 	for s, at := range l.removed {
 		if at.IsZero() || !s.hasDelivered(at) {

@@ -16,7 +16,7 @@ func (s *server) proves() bool {
 	return hasFile && s.writesFile() && agent.served.hasLasted(bulkPatience) && (s.pair.dhcpd || hasListed)
 }
 
-// isWatched reports whether enough agents can read their servers for a node to answer "no lease". DHCPv4 needs the agents of all servers, except servers
+// isWatched reports whether a node can answer "no lease", because enough agents can read their servers. DHCPv4 needs the agents of all servers, except servers
 // in confirmed maintenance. In DHCPv6 one agent is enough (docs/failures.md, While no agent watches).
 func (p *pair) isWatched() bool {
 	if !p.ipv4 {

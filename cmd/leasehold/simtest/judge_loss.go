@@ -23,8 +23,8 @@ func (p *pair) noteVisibleLosses() {
 	}
 }
 
-// isPlainlyMissing reports whether the agents can see that the lease l, which is in use, is missing at the servers. That is the case if the cluster
-// must have received the lease's newest transaction, no server has that transaction, and no server has ended the lease.
+// isPlainlyMissing reports whether the agents can see that the lease l, which is in use, is missing at the servers. That is the case if the lease's newest
+// transaction is past its deadline for delivery to the cluster, no server has that transaction, and no server has ended the lease.
 func (p *pair) isPlainlyMissing(l *lease) bool {
 	isDelivered := l.renewalDue.After(l.renewed) && p.world.recovered.Before(l.renewed)
 	isRightlyDated := !p.hadWrongClockSince(l.renewed.Add(-p.world.settings.lifetime)) && !p.world.mayEndEarly(l.until)
@@ -32,8 +32,8 @@ func (p *pair) isPlainlyMissing(l *lease) bool {
 	return l.inUse() && isDelivered && isRightlyDated && !l.mayBeEnded && !isAtAServer
 }
 
-// owesDoubt reports whether the source must be in doubt about the lost lease l, for a query at the time asked. The answer must then not say that the
-// address is free. If a server's data was replaced again after the loss was seen, the doubt may have ended, and the result is false.
+// owesDoubt reports whether the source is required to be in doubt about the lost lease l. A query that was sent at the time "asked" must then not get the
+// answer that the address is free. The result is false if a server's data was replaced again after the loss was seen, because that may end the doubt.
 func (p *pair) owesDoubt(l *lease, asked time.Time) bool {
 	isSeen := l.isGivenUp() && l.lossSeen.After(l.givenUp) && l.lossSeen.Before(asked)
 	mayBeBack := p.anyServer(func(s *server) bool { return s.wentBack.After(l.lossSeen) })

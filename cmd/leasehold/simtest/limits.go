@@ -47,6 +47,6 @@ const (
 	longestWatch = 7*time.Second + roundingSlack
 	// leaderStep is how far a new leader may move cluster time towards the clocks of the nodes (docs/failures.md, Wrong clocks).
 	leaderStep = 10 * time.Second
-	// roundingSlack is how much too early a lease may end. The reason is that servers and answers give times in whole seconds.
+	// roundingSlack is the tolerance for a lease that ends too early. It is needed because servers and answers give times in whole seconds.
 	roundingSlack = 3 * time.Second
 )

@@ -66,8 +66,8 @@ func TestLongScenarios(t *testing.T) {
 	playScenarios(t, "testdata/long")
 }
 
-// TestKnownCases runs the scripts of rare, known faults that are not fixed. The first line of each script has a part of the message of its known
-// fault. Any other fault fails the test.
+// TestKnownCases runs the scripts of rare, known faults that are not fixed. The first line of each script quotes from the message of the expected fault. Any
+// other fault fails the test.
 func TestKnownCases(t *testing.T) {
 	slowtest.Skip(t)
 	files, err := filepath.Glob("testdata/known/*.txt")

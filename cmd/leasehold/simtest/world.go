@@ -57,7 +57,7 @@ type world struct {
 	guest      guest
 	verdict    verdict
 
-	unwatched     spell               // lasts while no agent can reach any node
+	unwatched     spell               // the current period in which no agent can reach any node
 	majorities    [3]spell            // by the node that is left out: the other two are well, and reach each other
 	electing      time.Time           // until then the nodes may be replacing their leader
 	nodeTrouble   time.Time           // when the line, disk or power supply of a node last changed, or it was frozen or thawed
