@@ -16,7 +16,7 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// recipesPage is the page with the commands of the recipes. The path is relative to the folder docs.
+// recipesPage is the page with the commands of the recipes. The path is relative to the folder "docs".
 const recipesPage = "../deploy/examples/recipes/README.md"
 
 // windowsLeases is an example of what deploy/examples/recipes/windows.ps1 exports. It follows Microsoft's documentation of the classes

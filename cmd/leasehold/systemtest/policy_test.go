@@ -172,7 +172,7 @@ func TestOneSlipShutsNobodyOut(t *testing.T) {
 	apply(1, "has no content", "# The cluster's policy\n", "--force")
 	apply(1, "no relay could ask any more", "version: 1")
 	apply(0, "- relay idle", "{version: 1, relays: ["+here+"]}", "--dry-run")
-	apply(1, "here would lose 10 of its 10 IPv6 leases", "{version: 1, relays: ["+idle+"]}") // although the relay "here" has never sent a query
+	apply(1, "here would lose 10 of its 10 IPv6 leases", "{version: 1, relays: ["+idle+"]}") // refused, although the relay "here" has never sent a query
 
 	node := s.c.Nodes[0]
 	clitest.Until(t, clitest.Deadline(t, time.Minute), "an answer over UDP", func() bool {

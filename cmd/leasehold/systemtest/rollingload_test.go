@@ -67,7 +67,7 @@ type load struct {
 	t       *testing.T
 	cluster *localcluster.Cluster
 	streams []*stream
-	others  map[string]string // the leases that the test has pushed outside the streams, in the format of the function listed
+	others  map[string]string // the leases that the test has pushed outside the streams, in the format that listed() returns
 	tolls   []*toll
 	stop    context.CancelFunc
 	asking  sync.WaitGroup

@@ -151,8 +151,8 @@ func TestRoutesOfACustomerWhoMovesBetweenTwoQueries(t *testing.T) {
 	}
 }
 
-// TestRoutesWithoutSubscription checks a router that does not subscribe. Changes must reach it long before its next full round of queries. Its small
-// queries for changes must not hide from `leasehold relays` that the router has got all its leases.
+// TestRoutesWithoutSubscription checks a router that does not subscribe. Changes must reach the router long before its next full round of queries. `leasehold
+// relays` must still show the result of the last full round, not only that of the small queries for changes.
 func TestRoutesWithoutSubscription(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()

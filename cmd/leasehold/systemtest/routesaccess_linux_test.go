@@ -116,7 +116,7 @@ func (a *accessNetwork) checkPPPoE(keys, script string) {
 	a.awaitDoctor("^No fault is seen.* 6 routes")
 }
 
-// checkWarning lets a customer dial in again while `leasehold routes` lacks CAP_NET_RAW, and so cannot read DHCP replies. Both the command and
+// checkWarning lets a customer dial in again while `leasehold routes` lacks CAP_NET_RAW, and so cannot read DHCP replies. Both `leasehold routes` and
 // `leasehold doctor` must warn.
 func (a *accessNetwork) checkWarning() {
 	h := a.homes[1]
@@ -208,7 +208,7 @@ func (a *accessNetwork) configureRoutes(keys string) {
 	a.run(a.router, fmt.Sprintf("echo 'servers: [%q]\nlog: {level: debug}\n%s' >/etc/leasehold/routes.yaml", a.Nodes[0].Leasequery, keys))
 }
 
-// startUnprivilegedRoutes starts `leasehold routes` as the user nobody, with the capabilities in a.rights. At first these are the capabilities of the
+// startUnprivilegedRoutes starts `leasehold routes` as the user "nobody", with the capabilities in a.rights. By default these are the capabilities of the
 // shipped systemd unit.
 func (a *accessNetwork) startUnprivilegedRoutes() {
 	a.services = append(a.services, a.show(a.start(a.router, "exec setpriv --reuid nobody --regid nogroup --clear-groups --no-new-privs --pdeathsig keep "+

@@ -73,7 +73,7 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 }
 
-// joinEmpty lets a node join again with an empty data directory. It must get the state of the others.
+// joinEmpty lets a node join again with an empty data directory. It checks that the node gets the state of the other nodes.
 func joinEmpty(t *testing.T, c *localcluster.Cluster, n *localcluster.Node) {
 	t.Helper()
 	errtest.Must(t, n.Stop(stopTime))
