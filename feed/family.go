@@ -17,7 +17,7 @@ import (
 // removed.
 var ErrOtherFamily = errors.New("a source is either IPv6 or IPv4")
 
-// errNewHandshake ends a session when the source turns out to be IPv4 after the handshake. The handshake of the next session then gives the node the family.
+// errNewHandshake ends a session when the source turns out to be IPv4 after the handshake. The next session's handshake tells the node that the source is IPv4.
 var errNewHandshake = errors.New("the source is IPv4")
 
 // sourceFamily is the address family of an agent's source. The first resync or change that has a family sets it permanently.

@@ -39,7 +39,7 @@ type session struct {
 	hello  time.Time // when the Hello was sent
 	asked  time.Time // when the newest Look arrived
 
-	subnetsSent time.Time // the time of the newest change of the subnets that this session has reported to the node
+	subnetsSent time.Time // identifies the list of subnets that this session last sent, by the time when that list changed
 
 	looks  chan *ingestv1.Look   // capacity 1: the node's request for a look
 	looked chan *ingestv1.Looked // capacity 1: passes the result of a look to the sending goroutine
