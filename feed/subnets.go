@@ -17,7 +17,7 @@ type subnets struct {
 	mu        sync.Mutex
 	byLabel   map[string][]string
 	resyncing bool
-	isStale   bool     // whether byLabel may have changed since the field names was computed
+	isStale   bool     // whether byLabel may have changed since s.names was computed
 	names     []string // all values of byLabel, sorted
 	changed   time.Time
 }
@@ -68,7 +68,7 @@ func (s *subnets) endResync() {
 	s.resyncing = false
 }
 
-// reportIfNewer returns the subnets if they have changed after the time in the first parameter. Otherwise it returns nil. It also returns the time of
+// reportIfNewer returns the subnets if they have changed after the time "than". Otherwise it returns nil. It also returns the time of
 // their last change.
 func (s *subnets) reportIfNewer(than, now time.Time) (*ingestv1.Subnets, time.Time) {
 	s.mu.Lock()

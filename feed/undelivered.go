@@ -66,7 +66,7 @@ func (w *window) noteUndelivered(r *loss.Record) {
 	}
 }
 
-// versionOf returns the times of the lease, or of the end of a lease, in the change c. The age in c is relative to the time in the parameter taken.
+// versionOf returns the times of the lease, or of the end of a lease, in the change c. The age in c is relative to the time "taken".
 func versionOf(c *ingestv1.Change, taken time.Time) loss.Version {
 	six, four := c.GetUpsert(), c.GetUpsert4()
 	age := cmp.Or(six.GetAgeMs(), four.GetAgeMs(), c.GetEnd().GetAgeMs(), c.GetEnd4().GetAgeMs())

@@ -134,8 +134,8 @@ func (w *window) take() (*batch, uint64) {
 	return b, sequence
 }
 
-// sizeInFlight returns how many octets of the node's limit for unacknowledged data the batch b uses. The agent must stay within that limit. Otherwise
-// the node stops reading the stream, and the agent's reports are blocked too.
+// sizeInFlight returns the size of the batch b, in octets, as the node counts it. The node has a limit for unacknowledged data. If the agent exceeds that
+// limit, the node stops reading the stream, and the agent's reports are blocked too.
 func (w *window) sizeInFlight(b *batch) int {
 	return max(b.wireSize(), w.maxInFlight/ingestv1.MaxBatchesInFlight)
 }

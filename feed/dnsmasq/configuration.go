@@ -66,7 +66,7 @@ func (f *follower) checkConfig() {
 		}
 	}
 	if !next.known {
-		// Keep the earlier settings for the lease file, because they may be in the part that cannot be read. Otherwise dnsmasq would wrongly seem to
+		// dnsmasq's settings for its lease file may be in the part that cannot be read, so keep their earlier values. Otherwise dnsmasq could wrongly seem to
 		// write the file that the source follows.
 		if next.retry = time.Now().Add(configRetry); c.read != nil {
 			read.leases, read.readOnly = cmp.Or(read.leases, c.read.leases), read.readOnly || c.read.readOnly

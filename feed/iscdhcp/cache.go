@@ -46,7 +46,7 @@ func (c *leaseCache) within(read func() error) error {
 }
 
 // notice returns errCached or errCached4 if dhcpd's lease cache can leave relay data out of date. Otherwise it returns nil. Call it after the whole
-// configuration was read. The parameter option82 says whether dhcpd has leases with option 82. The parameter relays says whether dhcpd's configuration
+// configuration was read. The parameter option82 says whether dhcpd has leases with option 82. The parameter "relays" says whether dhcpd's configuration
 // records relay data.
 func (c *leaseCache) notice(option82, relays bool) error {
 	switch cached := c.used || c.block.pools && !c.block.off; {

@@ -18,8 +18,7 @@ type commitBlock struct {
 	others      map[string]bool // the block's other statements, which are the operator's own
 }
 
-// lacksPartOf reports whether the block in the parameter has a statement of the operator that b does not have. That statement does not run if b
-// replaces that block.
+// lacksPartOf reports whether b lacks one of the operator's statements in the block "other". If b replaces that block, the statement does not run.
 func (b *commitBlock) lacksPartOf(other *commitBlock) bool {
 	for text := range other.others {
 		if !b.others[text] {
@@ -103,7 +102,7 @@ func (c *commits) statement(path string, words []token) {
 	}
 }
 
-// within calls the function read, which reads the contents of a pair of braces. The words are those before the opening brace. During the call, c.at is
+// within calls the function "read" for the contents of a pair of braces. The parameter "words" has the words before the opening brace. During the call, c.at is
 // the block, condition or scope that the words begin.
 func (c *commits) within(path string, words []token, read func() error) error {
 	outer := c.at
@@ -147,10 +146,10 @@ func (l *commitLosses) addNoRelayData(cause, name string) {
 	}
 }
 
-// judge records which statements dhcpd does not run in the scope with the given name. The parameter chain has the blocks that apply in that scope. If
-// the scope is a class or a host, ofPools has the blocks of the pools, which chain replaces too.
+// judge records which statements dhcpd does not run in the scope with the given name. The parameter "chain" has the blocks that apply in that scope. For a
+// class or a host, these blocks also replace the blocks of the pools, which are passed in ofPools.
 //
-// The block that runs is either the last unconditional block of chain, or any conditional block after it.
+// The block that runs is either the last unconditional block in "chain", or any conditional block after it.
 func (l *commitLosses) judge(name string, chain, ofPools []*commitBlock) {
 	first := len(chain) - 1
 	for first >= 0 && chain[first].conditional {

@@ -21,8 +21,7 @@ import (
 // The delays until a configuration is read again although it has not changed.
 const (
 	configRetry = 2 * time.Second // after an error in reading it
-	// nameRetry is the time until the configuration is read again if a part could not be read. It also applies if fixed-address has a host name,
-	// because the address of that name may change.
+	// nameRetry applies if a part of the configuration could not be read. It also applies if fixed-address has a host name, whose address may change.
 	nameRetry = time.Minute
 )
 
@@ -138,8 +137,8 @@ func (f *follower) checkConfig(ctx context.Context) {
 	}
 }
 
-// links returns the source's links. It also updates the source's problems about fixed hosts and about skipped parts of the configuration. The result
-// known is false if the list may be incomplete.
+// links returns the source's links. It also updates the source's problems about fixed hosts and about skipped parts of the configuration. The result "known"
+// is false if the list may be incomplete.
 func (f *follower) links() (links []binding.Link, known bool) {
 	s, read := f.source, f.config.read
 	var fixed fixedHosts

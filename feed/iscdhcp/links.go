@@ -32,8 +32,8 @@ var errRead = errors.New("read dhcpd's configuration")
 // may be inside group statements. A link's pools are the ranges of its prefix6 statements. A number is added to a duplicate label. The error is
 // a *RecordError, or the error of opening a file.
 //
-// An included file with a relative name is looked up in the folder of the including file, and in its parent folders. A subnet that cannot be a
-// link, such as ::/0, is ignored. So is an included file that cannot be read. All other settings are ignored too.
+// An included file with a relative name is looked up in the folder of the including file, and in its parent folders. ReadConfig ignores a subnet that cannot
+// be a link, such as ::/0, an included file that cannot be read, and all other settings.
 //
 // A configuration without subnet6 is for dhcpd -4. Each of its subnets is a link, even if the subnet is in a shared network. A link's pools are
 // then its ranges, without the fixed addresses of hosts. Only a Source resolves names after fixed-address.

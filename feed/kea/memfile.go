@@ -50,7 +50,7 @@ type Memfile struct {
 var _ feed.Reporter = (*Memfile)(nil)
 var _ feed.Looker = (*Memfile)(nil)
 
-// NewMemfile returns a source that reads Kea's lease files once. It opens nothing. The error wraps scan.ErrConfig.
+// NewMemfile returns a source that reads Kea's lease files once. NewMemfile opens nothing. The error wraps scan.ErrConfig.
 func NewMemfile(config Config) (*Memfile, error) {
 	if len(config.Files) == 0 {
 		return nil, fmt.Errorf("%w: no lease file", scan.ErrConfig)
@@ -94,9 +94,9 @@ func (m *Memfile) Look(context.Context, *ingestv1.Look) feed.Proof { return feed
 // cluster removes no missing lease: if a line cannot be used, or if a lease may look expired only because this machine's clock is ahead. Run returns
 // an error for a file that cannot be read at all. The error names the file; a *keaconfig.ConfigError also names the place in Kea's configuration.
 //
-// An agent may feed the same source at the same time. The resync removes every lease that it lacks, even a new lease that this agent sent before the
-// resync began. To avoid that, Run waits until the cluster has acknowledged the begin of the resync. If Kea has changed the files by then, Run reads
-// them again.
+// While Run works, an agent may also feed the same source. That agent may send a new lease after Run has read the files, but before the resync begins. The
+// resync would remove that lease. To avoid this, Run waits until the cluster has acknowledged the begin of the resync. If Kea has changed the files by then,
+// Run reads them again.
 func (m *Memfile) Run(ctx context.Context, sink feed.Sink) (err error) {
 	m.family.Claim(keastate.FamilyOfFile(m.config.Files[0]))
 	var links []binding.Link

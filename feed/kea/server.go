@@ -32,7 +32,7 @@ type Control = control.Control
 // ControlConfig has the address, credentials and timeout for Kea's command API.
 type ControlConfig = control.ControlConfig
 
-// NewControl returns a client of Kea's command API. It opens no connection.
+// NewControl returns a client of Kea's command API. NewControl opens no connection.
 func NewControl(config ControlConfig) (*Control, error) { return control.NewControl(config) }
 
 // ServerConfig specifies how a Server gets the leases of one Kea, or of an HA pair. At least one of Leases, Database, Control and Push must be set.
@@ -94,7 +94,7 @@ type Server struct {
 	listLedger   pages.Ledger
 }
 
-// NewServer returns a source that follows a running Kea. It starts nothing and opens nothing. The error wraps scan.ErrConfig.
+// NewServer returns a source that follows a running Kea. NewServer starts nothing and opens nothing. The error wraps scan.ErrConfig.
 func NewServer(config ServerConfig) (*Server, error) {
 	sql := config.Database != DatabaseConfig{}
 	roles := input.Roles{Journal: config.Leases != "" || sql, Lister: config.Control != nil && !sql, Pusher: config.Push != nil}

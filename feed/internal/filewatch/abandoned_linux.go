@@ -22,9 +22,9 @@ func serverRuns(program string, ipv4 bool, path string) bool {
 	return len(users) > 0 && (unix.Stat(path, &file) == nil && file.Uid != 0 && slices.Contains(users, fmt.Sprint(file.Uid)) || runsHere(program))
 }
 
-// dhcpdRuns reports whether an ISC dhcpd of this family runs in this network namespace. It looks at sockets instead of processes, because a container
-// may hide the process. A socket on the server's port is not enough, because a node or a relay may use that port too. So the same user must also have
-// a raw socket for ICMP, which dhcpd opens in both families.
+// dhcpdRuns reports whether an ISC dhcpd of this family runs in this network namespace. It looks at sockets instead of processes, because a container may
+// hide the process. A socket on the server's port is not enough, because a node or a relay may use that port too. So dhcpdRuns also checks that the socket's
+// owner has a raw socket for ICMP, which dhcpd opens in both families.
 func dhcpdRuns(ipv4 bool) bool {
 	pingers := findSockets(readSockets("raw"), unix.IPPROTO_ICMP, columnUser)
 	return len(pingers) > 0 && slices.ContainsFunc(serverUsers(ipv4), func(user string) bool { return slices.Contains(pingers, user) })

@@ -18,7 +18,8 @@ type LossWatch struct {
 	sockets []string  // those of the server in that time
 }
 
-// IsUnwritten reports whether the server seems not to have written its lease file for at least lastingFor. The server would then lose leases if it stopped.
+// IsUnwritten reports whether the server seems to keep new leases only in its memory, and not in its lease file. The server would then lose leases if it
+// stopped. IsUnwritten returns true only after this state has lasted for the duration lastingFor.
 func (w *LossWatch) IsUnwritten() bool { return w.lasts }
 
 // CheckLost takes whether the lease file looks unwritten now. It returns true, once, if the server that has not written it is gone. Call it at

@@ -12,8 +12,8 @@
 //	LostIfAlone   the same, but a partner would give them back               the same, without a partner
 //	LostIfPaired  an older lease was stored over a newer one                 the same, with a partner
 //
-// The agent has a Record of its own, for a rule that applies to all sources. An earlier epoch may have failed to deliver a lease to the cluster. If a
-// resync lacks that lease and has a new Memory, the resync says Lost.
+// The agent has a Record of its own, for a rule that applies to all sources. The agent may have failed to deliver a lease to the cluster in an earlier epoch
+// (a numbered series of batches). If a resync lacks that lease and has a new Memory, the resync says Lost.
 //
 // Some resyncs must end no lease, although the server's data is intact. That is so after a clock was set, or if the resync is not a complete list.
 // Such a resync gets a SpareMemory.
@@ -22,8 +22,9 @@
 // because a dhcpd that has a lease file fetches nothing. LostIfPaired needs a partner: a single server stores an older lease over a newer one only if
 // somebody has set the clock or changed the lease.
 //
-// A server that runs without writing its file has lost nothing yet. During that time its source gives no proofs, and filewatch.LossWatch detects when
-// the server stops. The machine's clock is watched by the sink of package feed, because sources in other modules need that check too.
+// A server that runs without writing its file has lost nothing yet. During that time its source does not confirm that the cluster has all leases, and
+// filewatch.LossWatch detects when the server stops. The machine's clock is watched by the sink of package feed, because sources in other modules need that
+// check too.
 package loss
 
 import (
@@ -102,9 +103,9 @@ func (r *Record) DecideMemory(derived uint64) uint64 {
 	return derived ^ r.drawn
 }
 
-// DecideLost returns the value of feed.Statement.Lost for a resync that begins now. End that resync with EndResync. A loss that is noted after this
-// call belongs to the next resync. A loss that the cluster has acknowledged is not reported again, because the operator may have ended the doubt since
-// then. The parameter paired says whether the server has a partner. It matters only for LostIfAlone and LostIfPaired.
+// DecideLost returns the value of feed.Statement.Lost for a resync that begins now. End that resync with EndResync. A loss that is noted after this call
+// belongs to the next resync. A loss that the cluster has acknowledged is not reported again: that would put the source in doubt again, even if the operator
+// has ended the doubt. The parameter "paired" says whether the server has a partner, which matters only for LostIfAlone and LostIfPaired.
 func (r *Record) DecideLost(paired bool) bool {
 	r.losses = slices.DeleteFunc(r.losses, func(l report) bool { return (paired && l.kind == LostIfAlone) || l.isAcknowledged() })
 	lost := false

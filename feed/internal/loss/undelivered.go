@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// When an epoch ends, the agent drops the unacknowledged batches. A cluster that was recovered may lack acknowledged batches too. The next resync
-// repairs both cases, unless the server has lost those leases meanwhile. Only the agent can notice such a loss. A new Memory alone does not prove a
-// loss, because Kea gets a new Memory at each restart or cleanup. So the Record remembers the undelivered leases, and checks whether the source sends
-// them again.
+// When an epoch (a numbered series of batches) ends, the agent drops the unacknowledged batches. A cluster that was recovered may lack acknowledged batches
+// too. The next resync repairs both cases, unless the server has lost those leases meanwhile. Only the agent can notice such a loss. A new Memory alone does
+// not prove a loss, because Kea gets a new Memory at each restart or cleanup. So the Record remembers the undelivered leases, and checks whether the source
+// sends them again.
 
 // ageSlack is how much two readings of the same lease's time may differ. They differ because servers store whole seconds.
 const ageSlack = 2 * time.Second
@@ -64,9 +64,9 @@ func (r *Record) NoteSent(key netip.Prefix, v Version) {
 	}
 }
 
-// DecideUndelivered reports whether a resync that ends now must report a loss. That is so if the resync lacks an undelivered lease that has not
-// expired, or if an earlier report of a loss was not delivered. A missing lease that was sent with the same Memory as this resync is not lost: it has
-// ended.
+// DecideUndelivered reports whether a resync that ends now must report a loss. The result is true if an earlier report of a loss was not delivered. It is
+// also true if the resync lacks an undelivered lease that has not expired and was sent with a different Memory. With the same Memory, a missing lease has
+// simply ended.
 func (r *Record) DecideUndelivered(memory uint64, now time.Time) bool {
 	lost := r.undelivered.lost
 	for _, l := range r.undelivered.leases {

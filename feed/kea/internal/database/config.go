@@ -25,7 +25,7 @@ type Config struct {
 	Certificate, Key string // PEM files, if the server asks for a certificate
 	ServerName       string // the name in the server's certificate; empty: the host in the URL
 
-	Insecure bool // allows connecting to a server that is not on loopback without checking its certificate
+	Insecure bool // allows a connection without a certificate check, even if the server is not on loopback
 }
 
 func (c Config) hasTLS() bool { return c.CA+c.Certificate+c.ServerName != "" }
@@ -36,8 +36,8 @@ func (c Config) HasPassword() bool {
 	return l.Password != ""
 }
 
-// Validate returns an error if the URL is invalid, or conflicts with the other fields. It also returns an error if the server's certificate would not
-// be checked, and Insecure is required for that but not set. It opens no connection.
+// Validate returns an error if the URL is invalid, or conflicts with the other fields. Unless Insecure is set, it also returns an error if the certificate of
+// a remote server would not be checked. Validate opens no connection.
 func (c Config) Validate() error {
 	l, err := sqllog.ParseURL(c.URL)
 	switch {

@@ -154,9 +154,9 @@ type Setup struct {
 	Pairs    []keaconfig.Pair
 	Database uint64 // see feed.Proof; 0: the leases are in no SQL database
 
-	Unstored     string // a warning that clients may have more than Kea stores; see feed.Condition.Unstored
+	Unstored     string // a warning that Kea may grant leases or renewals without storing them; see feed.Condition.Unstored
 	NoRelayData  string // a warning that Kea stores no relay data; from keaconfig.FindNoRelayData
-	Skipped      string // a warning that names the parts of the configuration that the links lack, and the effect
+	Skipped      string // a warning that names the skipped parts of the configuration, and the effect
 	LacksSubnets bool   // whether the ids of some subnets are missing in the links
 
 	LongestLease uint32 // see feed.Statement

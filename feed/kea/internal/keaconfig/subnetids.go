@@ -48,7 +48,7 @@ func ReadSubnets(text *FlatConfig) (*SubnetIndex, error) {
 	return x, nil
 }
 
-// OfAddress returns the subnet that contains the address a, or nil. If several subnets contain a, it prefers a subnet that has a in a pool.
+// OfAddress returns the subnet that contains the address, or nil. If subnets overlap, OfAddress prefers a subnet that has the address in a pool.
 func (x *SubnetIndex) OfAddress(a netip.Addr) *Subnet {
 	for _, s := range x.byPrefix.Supernets(netip.PrefixFrom(a, a.BitLen())) {
 		for ; s != nil; s = s.twin {
@@ -68,7 +68,7 @@ func (x *SubnetIndex) HasOtherLength(p netip.Prefix) bool {
 }
 
 // OfDelegated returns the subnet with a pool that contains the delegated prefix p. A reserved prefix may be in no pool. OfDelegated then tries the
-// addresses in onLink in order, and returns the first subnet that contains one, or has one as a relay address. If that fails too, it returns nil.
+// addresses in onLink in order, and returns the first subnet that lists the address as a relay or contains it. If that fails too, it returns nil.
 func (x *SubnetIndex) OfDelegated(p netip.Prefix, onLink ...netip.Addr) *Subnet {
 	if s, found := x.byPool.Lookup(p.Addr()); found {
 		return s

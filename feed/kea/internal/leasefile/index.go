@@ -33,13 +33,14 @@ type FileIndex struct {
 	Files      []*FileCursor
 	Ends       bool // whether the index also keeps a last line that ends a lease; true for a Follower
 	last       lastLines
-	leased     blocks[runningLease] // the newest running lease of each address, indexed like the field last; nil disables noteOrder
+	leased     blocks[runningLease] // the newest running lease of each address, with the same indexes as s.last; nil disables noteOrder
 	superseded map[[16]byte]bool    // the addresses for which Kea has appended a line since the files were indexed
 	shared     shared.Leases[struct{}]
-	// ranOut has the expiry time of each address whose last line is a lease that expired recently: between the fields since and now.
+	// ranOut has the expiry time of each address whose last line is a lease that expired between s.since and s.now.
 	ranOut   map[[16]byte]int64
 	released map[[16]byte]bool // IPv4 addresses whose last line is a release
-	// left has the newest end of a lease at each address, unless the same client has leased the address again. It stays empty if Ends is false.
+	// left has, for each address, the newest line that ends a client's lease before its expiry. The entry is removed if the same client leases the address
+	// again. The map stays empty if Ends is false.
 	left    map[[16]byte]departure
 	since   int64 // the start of the period that ranOut covers, in seconds since 1970; if it is 0, ranOut stays empty
 	now     int64

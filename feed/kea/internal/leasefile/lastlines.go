@@ -16,7 +16,7 @@ type lastLines struct {
 }
 
 type lastLine struct {
-	address [16]byte // the key has no prefix length: as in Kea, an address and a delegated prefix never have the same key
+	address [16]byte // no prefix length is needed: Kea never leases the same 16 octets as an address and as a prefix at once
 	place   place    // 0 if the address has no last line
 }
 

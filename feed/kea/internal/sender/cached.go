@@ -39,7 +39,7 @@ func (s *Sender) noteCached(r *record.Row, now int64) (mayBeInUse bool) {
 
 // listCached returns the leases that Kea's cache may have renewed without writing them, and whose stored lifetime has ended or will end soon.
 func (s *Sender) listCached() (prefixes []netip.Prefix) {
-	// The cluster gives subscribers a new lifetime this many seconds before a lease expires, but at most a third of the lease's lifetime before.
+	// The cluster gives subscribers a new lifetime this many seconds before a lease expires. For a short lease, it uses a third of the lifetime instead.
 	const ahead = 300
 	// This many seconds of tolerance are needed because Kea rounds its times, and because the cluster's clock differs from Kea's.
 	const slack = 2

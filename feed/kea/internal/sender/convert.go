@@ -115,8 +115,8 @@ func (c *converter) sendLease(ctx context.Context, r *record.Row, now time.Time)
 // release, and may list a declined lease for a day. With flush-reclaimed-timer-wait-time 0, it deletes an expired lease in the same way as a released one.
 //
 // Therefore sendEnd sends the stamp of the last transaction that this Kea knows, and an end time shortly after that transaction. The cluster then ends the
-// lease of that transaction, whichever agent has reported it. A lease that another server has granted later stays. If the row has no transaction, the
-// parameter noticed is used as the end time.
+// lease of that transaction, whichever agent has reported it. A lease that another server has granted later stays. If the row has no transaction, the time
+// "noticed" is used as the end time.
 func (c *converter) sendEnd(ctx context.Context, r *record.Row, now, noticed time.Time) error {
 	age, stamp := c.sink.Now().Sub(noticed).Milliseconds(), uint32(0)
 	if r.Transaction() > 0 {

@@ -60,8 +60,8 @@ type Sender struct {
 	pushesOff  atomic.Bool   // true if pushes are the only input, and Kea's configuration file turns them off
 	configured problem.Set   // the problems in Kea's configuration; used only if no input reads that configuration
 	current    atomic.Pointer[Run]
-	lastLate   atomic.Pointer[time.Time] // when the last look began that needed a new list of Kea's leases and did not get it in time
-	hurried    time.Time                 // when a look last started a list ahead of its schedule; only Look uses this field
+	lastLate   atomic.Pointer[time.Time] // the start of the last call of Look that did not get a new list of Kea's leases in time
+	hurried    time.Time                 // when Look last requested a list of Kea's leases ahead of schedule; only Look uses this field
 }
 
 // New returns a Sender. It starts nothing.
