@@ -51,7 +51,7 @@ func (f *FSM) applyLog(l *raft.Log) Result {
 	if l.Index <= f.applied { // the restored snapshot already contains this entry: see Restore
 		return Result{Index: l.Index, Clock: f.Clock()}
 	}
-	// A new term means that the cluster was without a leader for some time, and agents may still have unsent leases from that time. So record that no
+	// A new term means that the cluster was without a leader for some time, and agents may still have unsent leases from that time. So record that no IPv4
 	// source is known to be up to date.
 	if l.Term != f.term {
 		f.store.Load().Vouch(l.Index, f.Clock(), nil)

@@ -7,7 +7,7 @@ import (
 )
 
 // AppendAwait appends a log entry that replaces the list of awaited sources. These are the sources that may still have renewals to send after an outage
-// (see store.Store.Await). The parameter since is the cluster time at which the outage ended. The parameter sources has the numbers of the sources.
+// (see store.Store.Await). The parameter "since" is the cluster time at which the outage ended. The sources are given by their numbers.
 func AppendAwait(dst []byte, since binding.Time, sources []uint16) []byte {
 	dst = binary.AppendUvarint(appendEntryHeader(dst, TypeAwait), uint64(since))
 	dst = binary.AppendUvarint(dst, uint64(len(sources)))

@@ -33,9 +33,9 @@ const (
 	recordState    = 128
 )
 
-// AppendComplete appends a log entry with the newest looks of agents: see store.Store.Complete. The entry then does the work of a tick with the
-// given limit, so that leases end as soon as their source is complete past their expiry. AppendComplete returns the records for which the entry
-// had no room.
+// AppendComplete appends a log entry with the newest looks of agents (a look is an agent's check of its DHCP server): see store.Store.Complete. The entry
+// then does the work of a tick with the given limit, so that leases end as soon as their source is complete past their expiry. AppendComplete returns the
+// records for which the entry had no room.
 func AppendComplete(dst []byte, limit uint32, records []proof.Record) (entry []byte, rest []proof.Record) {
 	from := len(dst)
 	dst = binary.AppendUvarint(appendEntryHeader(dst, TypeComplete), uint64(min(limit, maxTick)))
@@ -122,8 +122,8 @@ func (c *cursor) record(on level.Switches) proof.Record {
 	return r
 }
 
-// AppendGrace appends a log entry that sets the cluster's grace time. That is how long the cluster keeps an expired lease while the agents have not proved
-// that the lease was not renewed. With a grace time of 0, leases end when they expire. The value store.EndlessGrace is allowed only if
+// AppendGrace appends a log entry that sets the cluster's grace time. The grace time limits how long the cluster keeps an expired lease while an agent may
+// still report a renewal of that lease. With a grace time of 0, leases end when they expire. The value store.EndlessGrace is allowed only if
 // Switches.EndlessGrace is on. The error wraps binding.ErrInvalid.
 func AppendGrace(dst []byte, grace time.Duration) ([]byte, error) {
 	if grace != store.EndlessGrace && (grace < 0 || grace > store.MaxGrace) {

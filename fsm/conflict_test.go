@@ -115,8 +115,8 @@ func everywhere(t testingT, logs []*raft.Log) *FSM {
 }
 
 // TestConflictCells checks which of two reports about one address wins. The store first gets a report of source m, dated second 50. The second report comes
-// from m, or from a source whose name sorts before or after m. It is dated one second earlier, the same second, or one second later. A source can end
-// another source's lease only by reporting a release by the client of that lease.
+// from m, or from a source whose name sorts before or after m. It is dated one second earlier, the same second, or one second later. A source cannot end
+// another source's lease by reporting an expiry, or the end of a different client's lease.
 func TestConflictCells(t *testing.T) {
 	slowtest.Skip(t)
 	lease, given := upsert(1), release(1)

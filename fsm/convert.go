@@ -30,7 +30,8 @@ const (
 )
 
 // ReadPrologue checks that a log entry from below FloorLevel belongs to the prologue. The prologue is the beginning of every log: settings and ticks, and
-// then the entry that raises the level to FloorLevel or above. The result ends is true for that last entry. For any other entry, the error wraps ErrOld.
+// then the entry that raises the level to FloorLevel or above. The result "ends" is true for that last entry. For an entry outside the prologue, the error
+// wraps ErrOld.
 func ReadPrologue(entry []byte) (ends bool, err error) {
 	e, err := new(unpacker).open(entry)
 	if err != nil {

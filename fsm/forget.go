@@ -60,8 +60,8 @@ func (f *FSM) applyForget(e opened, r *Result) error {
 		delete(f.sources, name)
 	case src == nil || f.Level() < proofLevel || what.Maintenance:
 	case what.Agent != "" && f.Level() >= pairLevel:
-		// Delete the epochs of this agent, and those of no known agent. If the agent still runs, it must then begin a new session with a resync. Otherwise
-		// its looks would claim that the cluster has all its leases, although the cluster has just forgotten them.
+		// Delete the epochs of this agent, and the epochs whose agent is unknown. If the agent still runs, this forces it to begin a new session with a
+		// resync. Without a resync, the agent would go on reporting that the cluster has all its leases, although the cluster has just forgotten them.
 		src.epochs = slices.DeleteFunc(src.epochs, func(e epoch) bool { return cmp.Or(v.AgentOfSession(name, e.epoch), what.Agent) == what.Agent })
 	case what.Agent != "" || what.Keep:
 		src.epochs = nil

@@ -51,7 +51,7 @@ type FSM struct {
 	changes   []binding.Change // a buffer for decoded changes, reused for every log entry
 	unpacker  unpacker
 	restored  uint64 // the number of the newest change in the restored snapshot
-	converted bool   // whether a log entry from below FloorLevel has changed any lease
+	converted bool   // whether a log entry from below FloorLevel may have changed a lease
 	chain     uint64 // the rolling hash of the applied commands
 
 	mu       sync.Mutex // guards the next four fields; Raft's goroutine may read them without it

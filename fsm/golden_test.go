@@ -24,7 +24,7 @@ import (
 
 func address4(n int) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, byte(n)}) }
 
-// lease4 returns a change that reports a lease of address4(n). The parameter at is the time at which the lease was granted.
+// lease4 returns a change that reports a lease of address4(n). The parameter "at" is the time at which the lease was granted.
 func lease4(n int, valid uint32, at, now binding.Time) Change {
 	l := binding.Lease4{Address: address4(n), HardwareType: 1, HardwareAddress: []byte{2, 0, 0, 0, 0, byte(n)}, ClientID: []byte("id"),
 		HostName: []byte("cpe"), RelayAgentInfo: []byte{1, 2, 'e', '1', 2, 1, byte(n)}}

@@ -43,8 +43,8 @@ func AppendLevel(dst []byte, level uint32) []byte {
 	return binary.AppendUvarint(appendEntryHeader(dst, TypeLevel), uint64(level))
 }
 
-// RaisedAt returns the index of the newest log entry that has raised the format level from FloorLevel or above. It returns 0 if this process has applied no
-// such entry. The node should take a snapshot after that entry, because the next release cannot apply the entries before it.
+// RaisedAt returns the index of the newest log entry that has raised the format level. A raise that starts below FloorLevel is ignored. The result is 0 if
+// this process has applied no such entry. The node should take a snapshot after the returned index, because the next release cannot apply earlier entries.
 func (f *FSM) RaisedAt() uint64 { return f.raisedAt.Load() }
 
 func parseLevel(payload []byte) (uint32, error) {

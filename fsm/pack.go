@@ -19,16 +19,16 @@ const (
 
 const maxPayload = MaxEntry - entryHeader
 
-// Packer compresses log entries. A batch of leases shrinks to about a fifth, because relays, clients and times repeat. The saving on the disk is several
-// times larger, because bbolt rewrites the last few entries with each new entry. A Packer is safe for concurrent use. Share one Packer, because each needs
-// some megabytes of memory. The zero value is ready to use.
+// Packer compresses log entries. A batch of leases shrinks to about a fifth, because relays, clients and times repeat. This saves many disk writes, because
+// bbolt rewrites the last few entries with each new entry. A Packer is safe for concurrent use. Share one Packer, because each needs some megabytes of
+// memory. The zero value is ready to use.
 type Packer struct {
 	once sync.Once
 	zstd *zstd.Encoder
 }
 
 // Append compresses the payload of a log entry, and appends the resulting entry to dst. The entry must come from one of this package's Append functions.
-// The parameter level must describe the cluster's active format level; it selects the algorithm. If compression would not make the entry shorter, Append
+// Pass the switches of the cluster's active format level, which select the algorithm. If compression would not make the entry shorter, Append
 // copies the entry unchanged.
 func (p *Packer) Append(dst, entry []byte, level Switches) []byte {
 	from, payload := len(dst), entry[entryHeader:]

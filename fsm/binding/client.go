@@ -16,7 +16,7 @@ type Entry struct {
 	Change          uint64 // sequence number of the last change of this entry (see History)
 	Source          uint16 // number of the source that owns the binding
 	Generation      uint8  // Source and Generation together identify the agent that has sent the binding
-	IsUnshared      bool   // true if, as far as is known, no second server has the binding or has just deleted it
+	IsUnshared      bool   // false if a second server is known to have the binding, or to have just deleted it
 	Chain           Chain
 	Options         []byte // client options
 
@@ -96,7 +96,7 @@ type View interface {
 	Representative(id LinkID) netip.Addr
 	// LinkPrefixes returns the link's prefixes, sorted, or nil for an unknown link. The caller must not change them.
 	LinkPrefixes(id LinkID) []netip.Prefix
-	// SelectEnded finds the links that have an ended binding whose relay chain contains the link-address, and appends these links to dst.
+	// SelectEnded finds the links that have an ended binding whose Chain.LinkAddress equals linkAddress, and appends these links to dst.
 	SelectEnded(dst []LinkID, linkAddress netip.Addr) []LinkID
 	// FetchAddresses prefetches the bindings of the addresses into the processor's caches, so that later lookups are faster.
 	FetchAddresses(addresses []netip.Addr)
@@ -106,13 +106,13 @@ type View interface {
 	FindDelegated(a netip.Addr) (Key, LinkID, bool)
 	// Select returns a cursor over the clients that match the query.
 	Select(q Query) Cursor
-	// Reselect is like Select, but reuses the memory of the cursor in the parameter old. The caller must not use that cursor afterwards. It may be nil.
+	// Reselect is like Select, but reuses the memory of the cursor "old", which may be nil. The caller must not use the old cursor afterwards.
 	Reselect(old Cursor, q Query) Cursor
 
 	// IsWatched reports whether every IPv6 source that should have an agent is being watched by an agent. If so, Unwatched returns "" for all links.
 	IsWatched(now Time) bool
 	// Unwatched returns the name of an IPv6 source that may have leases on the given links, but that no agent is watching. It returns "" if there is no
-	// such source. A nil list means all links.
+	// such source. A nil list means all links. For an empty list that is not nil, Unwatched considers only the sources that define no links.
 	Unwatched(links []LinkID, now Time) string
 
 	// Pinned returns how many octets of old state stay in memory only because of this view.

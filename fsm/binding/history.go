@@ -39,8 +39,8 @@ type History interface {
 	// LinksChanged returns a counter that grows whenever the definition of a link changes. After such a change, the link-address of a query
 	// may select different links. The counter is local to this node.
 	LinksChanged() uint64
-	// Reselected returns the last time at which a changed link definition altered which links a link-address selects. Only links that have clients are
-	// considered.
+	// Reselected returns when an IPv6 link-address last started or stopped selecting a link because a link definition changed. Links without clients are
+	// ignored.
 	Reselected() Time
 	// LinkOf returns the link on which a change happened, without reading the changed client.
 	LinkOf(m Mark) LinkID
@@ -51,7 +51,7 @@ type History interface {
 	// At finds the entry whose last change is m, and stores that entry's client in *out, including the client's ended bindings. At returns
 	// false if the entry has changed again since m, or was removed. *out is valid until the next call.
 	At(m Mark, out *Client) bool
-	// Since reads the recent changes of one client. c.DUID and the store position m.Place identify the client. Since stores in *c the client's entries that
+	// Since reads the recent changes of one client. c.DUID and the store position m.Place identify the client. The method stores in *c the client's entries that
 	// changed after m. If m.Change is 0, it stores all entries, including ended ones. The result is false if another client has the same store position. *c
 	// is valid until the next call.
 	//

@@ -140,7 +140,8 @@ func ParseTable(b []byte) (*Table, error) {
 	if r.err == nil && (v < tableVersion || v > retiringVersion) {
 		r.fail("version %d, want %d to %d", v, tableVersion, retiringVersion)
 	}
-	// A table of version 1 always needs a review from the start, which the value 1 means. That version chose a binding's link by the link name alone.
+	// Version 1 chose a binding's link by the link name alone, so the links of all bindings must be checked again. The value 1 starts that review at the
+	// first binding.
 	review := uint64(1)
 	if v >= provenVersion {
 		review = r.uvarint()

@@ -23,8 +23,8 @@ var _ binding.History = (*View)(nil)
 // this node, and keeps growing when the store is restored from a snapshot.
 func (v *View) LinksChanged() uint64 { return v.linksChanged }
 
-// Reselected returns the last time at which a changed link definition altered which links a link-address selects. Only links that have clients are
-// considered. The time is the same on every node. It is 0 if that has never happened.
+// Reselected returns when an IPv6 link-address last started or stopped selecting a link because a link definition changed. Links without clients are ignored.
+// The time is the same on every node. It is 0 if that has never happened.
 func (v *View) Reselected() binding.Time { return v.reselected }
 
 // LinkOf returns the link on which a change was made.

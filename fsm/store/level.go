@@ -6,8 +6,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
-// SetLevel makes the store apply all further changes by the rules of the given format level. A new store uses the rules of level.Floor. A store that is
-// restored from a snapshot of a level below the floor also uses the rules of level.Floor.
+// SetLevel makes the store apply all further changes by the rules of the given format level. A store uses the rules of level.Floor if it is new, or was
+// restored from a snapshot of a lower level.
 func (s *Store) SetLevel(number uint32) {
 	s.begin(0, 0)
 	defer s.mu.Unlock()
@@ -23,7 +23,7 @@ func (s *Store) ReviewLinks() {
 }
 
 // DoubtEnds marks ended bindings as swept, so that any later report of the lease can undo the end. It affects the ends whose change number is higher than
-// the parameter after. It reads the whole store.
+// "after". DoubtEnds reads the whole store.
 //
 // DoubtEnds is used when an old log is converted. If one server has ended a lease and a second server still has it, the current rules may end a lease that
 // the old rules kept. After DoubtEnds, the next resync of the second server brings that lease back.

@@ -15,7 +15,7 @@ const (
 type Switches struct {
 	Watches      bool // the log says which IPv6 sources an agent watches, and which servers do not write their lease files
 	EndlessGrace bool // the grace time may be unlimited, and unlimited is the default
-	ChangedPools bool // a lease that is missing from a resync does not indicate data loss if its address is outside the pools of its subnet
+	ChangedPools bool // a resync may omit a lease outside the pools of its subnet, and the store does not suspect data loss
 	Facts        bool // the store keeps what each server has reported, and derives the lease of an address from these reports
 	Zstandard    bool // entries are compressed with Zstandard, in place of S2
 }
