@@ -20,7 +20,8 @@ func (r *Rules) ChooseLink(e *record.Entry, duid []byte) binding.LinkID {
 	return r.chooseLinkWith(e, anchor)
 }
 
-// chooseLinkWith is like ChooseLink, but the caller passes the anchor: the link of the client's lowest unrelayed address, or 0.
+// chooseLinkWith is like ChooseLink, but the caller passes the anchor. The anchor is the link of the lowest address that the client got without a relay, or 0
+// if there is none.
 func (r *Rules) chooseLinkWith(e *record.Entry, anchor binding.LinkID) binding.LinkID {
 	a := e.Address()
 	f := link.Facts{Source: r.Sources.At(e.Source).Name, Name: e.LinkName, Prefix: a.Prefix(), Delegated: e.Delegated(), Anchor: anchor}
@@ -52,7 +53,7 @@ func (r *Rules) findAnchor(number uint16, duid []byte) (id binding.LinkID) {
 	return id
 }
 
-// MovePrefixesWithAddress moves the client's delegated prefixes that came through no relay to the link of the client's lowest unrelayed address. Call it
+// MovePrefixesWithAddress handles the leases that a client got without a relay: it moves the delegated prefixes to the link of the lowest address. Call it
 // after the client's lease e has begun, changed or ended, because that may change which address is the lowest.
 func (r *Rules) MovePrefixesWithAddress(duid []byte, e *record.Entry) {
 	if e.Delegated() || len(e.Chain) > 0 || e.IPv4() {
@@ -85,8 +86,8 @@ func (r *Rules) MoveToItsLink(key record.EntryKey) {
 	}
 }
 
-// moveTo moves a lease to the link home. The parameter old is a copy of the lease. A lease that the running sweep is about to end is not moved: the sweep
-// may already have passed the new link, and would then miss the lease.
+// moveTo moves a lease to the link "home". The parameter old is a copy of the lease. A lease that the running sweep is about to end is not moved: the sweep may
+// already have passed the new link, and would then miss the lease.
 func (r *Rules) moveTo(home binding.LinkID, key record.EntryKey, old *record.Entry) {
 	if home == record.LinkOf(key.Place) {
 		return

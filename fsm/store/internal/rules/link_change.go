@@ -31,8 +31,8 @@ func (r *Rules) removeLink(by *source.Reporter, label string) Outcome {
 	return min(r.applyLinkChange(r.Links.RemoveFor(by.Name, by.LinkAgent(), label)), r.applyLinkChange(r.Links.Remove(by.Name, label)))
 }
 
-// applyLinkChange handles the effect of a change of the link table. If stored leases may belong on other links afterwards, it schedules a review, which
-// finds and moves them.
+// applyLinkChange handles the effect of a change of the link table. Stored leases may belong on other links afterwards. In that case, applyLinkChange schedules
+// a review: a walk that finds and moves such leases.
 func (r *Rules) applyLinkChange(effect link.Effect) Outcome {
 	if effect.None() {
 		return Unchanged

@@ -13,9 +13,8 @@ import (
 // is overdue, for at most the grace time. Readers see that from Entry.GraceUntil at once. A tick also marks the entry, for two reasons: it
 // must not be found due again and again, and subscribers need a change, because their copy of the lease runs out.
 
-// RecheckAfter is the time, in milliseconds, between two checks of a lease that stays overdue although its source is complete. A lease stays overdue like
-// that in three cases: the agent could not send the lease, the server has lost the lease, or another source that has a claim to the lease is not complete
-// yet.
+// RecheckAfter is the time, in milliseconds, between two checks of a lease that stays overdue although its source is complete. This happens in three cases: the
+// agent could not send the lease, the server has lost the lease, or another source with a claim to the lease is not complete yet.
 const RecheckAfter = 30_000
 
 // isOverdue reports whether a lease that has run out must be kept.

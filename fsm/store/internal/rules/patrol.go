@@ -15,7 +15,7 @@ import (
 //
 //   - It extends a lease that is about to become overdue, so that subscribers get the new lifetime before the old one ends.
 //   - It ends an overdue lease that a newer lease contradicts, because an overdue lease is only assumed to be in use.
-//   - At level 14, it ends a presumed lease (see record.Presumed) as soon as a look shows that the server does not have it.
+//   - At level 14, it ends a presumed lease (see record.Presumed) as soon as the agent finds that its server does not have it.
 
 const (
 	// extendAhead is how many milliseconds before its expiry a lease may be extended. ExtendFrom limits this to a third of the lifetime, because
@@ -81,8 +81,8 @@ type patrolFindings struct {
 	anyOverdue bool              // whether any IPv6 lease is overdue
 	over       []record.EntryKey // overdue leases that must end
 	toggled    []record.EntryKey // leases whose extension begins or ends
-	presumed   []record.EntryKey // leases that their agents have not found
-	work       int               // in entries read
+	presumed   []record.EntryKey // presumed leases that must end, because the agent has not found them at its server
+	work       int               // the work done, as a number of entries read
 }
 
 // inspectLease checks the active IPv6 lease p, and adds to found the leases that must end or change their extension.

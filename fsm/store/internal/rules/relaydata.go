@@ -11,15 +11,15 @@ import (
 // reports the lease without relays until the next renewal, and no query by relay-id or remote-id would find it. So a lease that is reported
 // without relays keeps those that it had.
 
-// KeepsRelays reports whether the lease e, if it was reported without relay data, inherits the relay data of old. The parameter old is the stored entry of
-// the same address and client. Both must have the same IAID and the same link, and the client must not have moved to other relays.
+// KeepsRelays reports whether the reported lease e inherits the relay data of "old", the stored entry of the same address and client. The result is true only
+// if e has no relay data, both have the same IAID and link, and the client has not moved to other relays.
 func (r *Rules) KeepsRelays(duid []byte, e *record.Entry, newLink binding.LinkID, old *record.Entry, oldLink binding.LinkID) bool {
 	if len(e.Chain) > 0 || len(old.Chain) == 0 || !SameIA(e, old) {
 		return false
 	}
 	sameName := bytes.Equal(e.LinkName, old.LinkName)
 	namedAlike := sameName && len(e.LinkName) > 0 && e.Source == old.Source
-	linkIsUnknown := !r.Links.Configured(newLink) && (sameName || len(e.LinkName) == 0) // it was made up from the lease alone
+	linkIsUnknown := !r.Links.Configured(newLink) && (sameName || len(e.LinkName) == 0) // newLink was derived from the lease alone
 	return (newLink == oldLink || namedAlike || linkIsUnknown) && !r.hasMoved(duid, e, old.Chain)
 }
 

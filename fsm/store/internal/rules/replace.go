@@ -6,8 +6,8 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 )
 
-// ReplaceMissing ends the missing leases of a client that has got the new lease e for the same identity association. A lease is missing if its server no
-// longer lists it, but may only have lost it. The ended leases get the state Expired, so that a late report can bring them back: the transaction that
+// ReplaceMissing ends the missing leases of a client that has got the new lease e for the same identity association. A lease is missing if a resync did not
+// list it, but nothing proves that it has ended. The ended leases get the state Expired, so that a late report can bring them back: the transaction that
 // granted e may also have renewed them.
 //
 // While a resync is running, it is not yet known which leases are missing. So the client's older leases are then only marked as replaced. A new report of

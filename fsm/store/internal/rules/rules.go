@@ -27,8 +27,8 @@ func New(leases *table.Table, sources *source.Set) *Rules {
 	return r
 }
 
-// Decision decides which lease an address has when reports disagree. There is one implementation for format level 14, and one for level 15. The first is
-// needed only as long as level 14 is the oldest supported level.
+// Decision decides which lease an address has when reports disagree. There is one implementation for format level 14, and one for level 15. The interface is
+// needed only as long as level 14 is supported.
 type Decision interface {
 	ApplyLease(by *source.Reporter, b *binding.Binding, hint table.Hint) Outcome
 	EndReported(by *source.Reporter, c *binding.Change) Outcome
@@ -37,13 +37,13 @@ type Decision interface {
 	// Tidy removes the Decision's own records that are no longer needed, in at most limit steps. It reports whether more such work is due.
 	Tidy(limit int) (more bool)
 
-	// SettleDue is called first when the time for checking an active lease has come. It sets isSettled if it has handled the lease, by ending or by
-	// keeping it. Otherwise the caller treats the lease as run out.
+	// SettleDue may end or keep an active lease that is due for a check. If SettleDue does either, isSettled is true. Otherwise the caller treats the lease as
+	// run out.
 	SettleDue(key record.EntryKey, old *record.Entry) (isSettled, hasEnded bool)
 	// IsDeleted reports whether e is a presumed lease that must end. A presumed lease was deleted at one server, and is kept only because the partner may
 	// still have it.
 	IsDeleted(e *record.Entry) bool
-	// Expire handles a lease that has run out, and need not be kept as overdue. It reports whether the lease has ended.
+	// Expire handles a lease that has run out and is not kept as overdue. Expire reports whether the lease has ended.
 	Expire(key record.EntryKey) bool
 
 	// MarkReplaced and EndReplaced are called by ReplaceMissing when the client of a lease has got another lease in its place. MarkReplaced marks the old

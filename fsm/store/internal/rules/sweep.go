@@ -12,7 +12,7 @@ import (
 // source no longer has. source.Source.StateAfterSweep decides which leases these are.
 
 // Sweep continues the sweep of a source, and returns how much of limit it has used. The sweep walks first over the leases, and then over the stored facts.
-// It only has to load and store each affected address, because loadFacts applies the result of the resync.
+// Loading and storing each affected address is enough, because loadFacts applies the result of the resync.
 func (r *Derived) Sweep(src *source.Source, limit int, c *Counts) (used int) {
 	before := r.Table.Sums.Active
 	at, isInFacts := table.FactsKeyIn(&src.Swept)

@@ -27,8 +27,8 @@ func (r *Rules) Tick(limit int) (c Counts, more bool) {
 		if left > 0 {
 			left -= r.reviewOverdue(src, left, &c)
 		}
-		// Looks normally update the coverage. The tick must do so too, because no look comes for a source whose leases a command has pushed, or while all
-		// agents of a source are down.
+		// The coverage records up to when agents have seen the source's leases. An agent's look at its server normally updates it. But there are no looks if a
+		// command has pushed the leases, or while all agents are down. So the tick updates the coverage too.
 		r.Sources.ReviewCoverage(src, src.Proof.Pushed)
 	}
 	if left > 0 {

@@ -380,8 +380,8 @@ func TestLoserOfASplitReturnsWhenBothServersHaveIt(t *testing.T) {
 		}
 		s.LookAfter(5_000, "a")
 		s.play(1, reloaded, first, 0, 13)
-		// In these cases the answer is known to be wrong. The later client has left without a report, so the store keeps its lease until the first client
-		// renews.
+		// In these cases the answer is known to be wrong. The later client has left without a report, so the store keeps that client's lease until the first
+		// client renews.
 		if _, isStored := s.stored(first); want {
 			knownCase(t, isStored, happened)
 		} else if isStored {
@@ -502,7 +502,7 @@ func TestNextClientByAClockThatOnlyItsServerHas(t *testing.T) {
 		_, hasItAtOnce := s.stored(next)
 		s.LookAlone(10, proof.Apart, "b")
 		s.play(0, reloaded, first, 0, 10)
-		// The answer is known to be wrong after a deletion, because the store cannot tell whether the client or an operator has caused it.
+		// The answer is known to be wrong after a deletion, because the store must assume that the server's database may have been wiped.
 		if _, keepsIt := s.stored(next); end == deleted {
 			knownCase(t, hasItAtOnce || keepsIt, "after a deletion")
 			s.wantAfterRenewal(t, next, 2)
@@ -534,8 +534,8 @@ func TestEndedLeaseDoesNotFollowADeletion(t *testing.T) {
 	}
 }
 
-// In a split, two clients get the same prefix. The earlier lease is reported last, so it loses at once and is not stored as the answer. It must become the
-// answer when the later client releases the prefix.
+// In a split, two clients get the same prefix. The earlier lease is reported last, so it loses at once and is not stored as the answer. The earlier lease must
+// become the answer when the later client releases the prefix.
 func TestLateLoserOfASplitOutlivesTheWinner(t *testing.T) {
 	for _, second := range []int{10, -10} {
 		s, first, next := newPairOfServers(), version{1, 1, second}, version{2, 1, 20}

@@ -105,8 +105,8 @@ func (r *Rules) findHeir(e *record.Entry, deleter *source.Agent, dated binding.T
 		}
 	}
 	heir, looksSoon := r.Sources.PresumePartner(e, deleter, dated)
-	// Without a grace time, no tick waits for a look. So if the heir's agent is away, the lease is not marked as presumed, and that agent's next resync
-	// decides whether the lease ends.
+	// If the grace time is 0, ticks do not wait for an agent's look. So if the heir's agent is down, the lease is not marked as presumed. That agent's next
+	// resync then decides whether the lease ends.
 	return heir, looksSoon || r.Sources.Grace > 0
 }
 

@@ -94,7 +94,7 @@ func (r *Rules) ignoreOldLink(by *source.Reporter, e *record.Entry, stored *tabl
 // ignoreOlderReport handles a report that has lost against an active lease of the same client. It may still bring option 82.
 func (r *Rules) ignoreOlderReport(by *source.Reporter, e *record.Entry, stored *table.Stored) rules.Outcome {
 	r.noteDispute(stored.DUID, e, stored.DUID, &stored.Entry)
-	r.Sources.SettleContest(e) // the report shows that its server no longer has another client's lease of the address
+	r.Sources.SettleContest(e) // the server that reports e cannot also have another client's lease of this address
 	r.disown(by, stored)
 	r.noteLoser(stored, e, rules.SameIA(&stored.Entry, e))
 	if e.IPv4() {

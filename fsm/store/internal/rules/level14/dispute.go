@@ -44,7 +44,7 @@ type dispute struct {
 	kind      binding.ConflictKind
 	first     binding.Time
 	last      binding.Time
-	isSplit   bool // the losing server has dropped the lease without reporting the lease's end
+	isSplit   bool // two servers of one source have given the address to two clients
 	isDropped bool // the losing server no longer has the lease, and has not reported its end
 }
 
@@ -241,7 +241,7 @@ func (r *Rules) noteDispute(lostDUID []byte, lost *record.Entry, wonDUID []byte,
 	harmless := sameSource && kind != binding.ClientKind // the servers of a pair hear of renewals and ends at different times
 	if !differ || !valid || !twoServers || harmless {
 		r.removeDispute(lost)
-		// An agent's contest stays, because the losing lease may be older than the lease in that contest.
+		// Remove the contest only if the losing report is not from an agent. An agent's contest may be about a newer lease than the losing one.
 		if r.Sources.RunningAgent(lost.Source, lost.Generation) == nil {
 			r.Sources.SettleContest(lost)
 		}

@@ -33,7 +33,7 @@ func (r *Rules) judgeReportedEnd(by *source.Reporter, c *binding.Change, report 
 	case namesClient && (!r.isSameClient(by, stored, b.DUID, report) || b.IAID != old.IAID):
 		return endIsForOtherLease
 	case !namesClient && old.IPv4() && !ownLease:
-		// A report without a client may be about this source's own lease, which has lost the address to the stored lease.
+		// A report that names no client may be about the reporting source's own lease, which has lost the address to the stored lease.
 		return endIsForOtherLease
 	case !namesClient && c.Reason == binding.Deleted && ownLease && r.hasLost(by, old):
 		// The server does not have the stored lease. So it has deleted another lease, which came from a restored backup.

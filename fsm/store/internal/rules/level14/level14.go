@@ -20,7 +20,7 @@ type Rules struct {
 	marked  [record.MaxAgents * record.FurtherOctets]byte // a second buffer for claims, which markHolders uses
 }
 
-// New returns the rules.Decision of level 14. It builds on r, which has the rules that all levels share.
+// New returns the rules.Decision of level 14. The parameter r has the rules that all levels share.
 func New(r *rules.Rules) *Rules {
 	return &Rules{Rules: r, Disputes: disputes{limit: maxDisputes}, deletions: map[record.Address]deletion{}}
 }

@@ -29,7 +29,8 @@ func (r *Rules) renew(by *source.Reporter, h *table.Handle, duid []byte, e *reco
 	if old.Source != e.Source || by.IsOfOtherServer(&old) {
 		r.settleConflicts(e)
 		r.noteDispute(duid, &old, duid, e)
-		// The client has reported use of this address again, so it is not a displaced client any more. See endDisplaced for such clients.
+		// If this client was recorded as displaced from the address by another client, remove that record: the client has the lease again. See also
+		// endDisplaced.
 		if e.IPv4() && r.Sources.SettleDisplaced(duid, e) {
 			r.Sources.SettleDeleted(e)
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/source"
 )
 
-// Sweep does the next part of a source's sweep. The parameter limit bounds the work, counted in leases. The result is the amount of work done.
+// Sweep continues the sweep of a source. The parameter limit bounds the work, counted in leases. Sweep returns how much of this limit it has used.
 func (r *Rules) Sweep(src *source.Source, limit int, c *rules.Counts) int {
 	var swept, replaced, relabelled []record.EntryKey
 	looked := 0

@@ -164,7 +164,7 @@ func leaseFollowsEnd(by *source.Reporter, end, e *record.Entry, sameClient bool)
 // endWinsByOrder reports whether a server's end needs no comparison of times. That is so if it has reported the stored version before, or an
 // older one while no server has the stored one: Kea dates a deletion like the version that it had.
 func (r *Rules) endWinsByOrder(by *source.Reporter, old *record.Entry) bool {
-	mayBeRepeated := by.IsStillListing() && !hasListedOlderVersion(by, old) // a resync repeats old ends
+	mayBeRepeated := by.IsStillListing() && !hasListedOlderVersion(by, old) // a resync may repeat the end of an earlier lease
 	if old.Source != by.Number || mayBeRepeated {
 		return false
 	}

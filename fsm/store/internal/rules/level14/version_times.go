@@ -134,7 +134,7 @@ func (r *Rules) keepLaterExpiry(by *source.Reporter, old, e *record.Entry) {
 			extendToExpiry(e, old)
 		}
 	case e.Stamp == old.Stamp && (r.lacksAge(by, e) || r.isWrittenAgain(by, e)):
-		// The time of e is too late. With that time, an old lease would look newer than the lease that followed it.
+		// Keep the stored time. With the reported time, an old lease would look newer than the lease that followed it.
 		e.LastTransaction = old.LastTransaction
 	case isOlder || e.Stamp == old.Stamp && e.LastTransaction < old.LastTransaction+record.ExpiryRounding:
 		e.LastTransaction = old.LastTransaction
