@@ -34,8 +34,8 @@ func (s *Set) makeRoomForAgent(src *Source, name string) bool {
 	return true
 }
 
-// spareAgents returns the agents that may be forgotten to make room for a new agent. There are two kinds: feeders that no answer waits for, and absent
-// agents whose database another agent reads. Both kinds can pile up, because they may get a new name in each new container.
+// spareAgents returns the agents that may be forgotten to make room for a new agent. There are two kinds: feeders that the cluster does not wait for before it
+// answers, and absent agents whose database is also read by another agent. Both kinds can pile up, because they may get a new name in each new container.
 func (s *Set) spareAgents(src *Source) (spare []Agent) {
 	c := &src.Proof
 	for _, a := range c.agents {

@@ -16,7 +16,8 @@ func (s *Set) greetAgent(src *Source, name, host string) {
 	former := c.formerNames(name, host)
 	if known := c.agent(name); host != "" && (known == nil || known.host == "") {
 		newHost := known == nil && (len(former) != 1 || former[0].Complete == 0)
-		// The new agent may replace an agent that is named after its host. If that older agent has no leases, its host may have been removed long ago.
+		// This agent is named after its server, and may replace an older agent that is named after a host. Mark each such agent as possibly renamed if this
+		// agent's host is new. Also mark an older agent without leases, because its host may have been removed long ago.
 		for _, old := range c.agents {
 			if old.host == "" && (newHost || !src.hasLeasesOf(old.Agent)) {
 				c.edit(old.Agent).renamed = true
@@ -74,8 +75,8 @@ func (s *Set) renameAgent(src *Source, old Agent, name string) {
 	s.contests.removeIf(func(x contest) bool { return x.source == src.Number && x.agent == old.Agent })
 }
 
-// mayReplace marks the known agent with the name old as possibly renamed: a new agent may be the same agent, for example in a new container. An agent that
-// is named after a server of a pair is not marked, because greetAgent recognizes such an agent by its host.
+// mayReplace marks the known agent "old" as possibly renamed, if "agent" is new. Both names may belong to one agent, for example after a move to a new
+// container. An agent that is named after a server of a pair is not marked, because greetAgent recognizes such an agent by its host.
 func (c *completeness) mayReplace(agent, old string) {
 	a, b := c.agent(agent), c.agent(old)
 	isNew := a != nil && a.Complete == 0

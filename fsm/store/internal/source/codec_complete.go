@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// This is the snapshot format of the sources' completeness. Each row names a field and gives its size in octets. For flags, the value and the meaning of
-// each bit follow. All numbers are little endian. A text is 2 octets of length, then the octets.
+// This is the snapshot format of the type completeness, for all sources. Each row names a field and gives its size in octets. For flags, the value and the
+// meaning of each bit follow. All numbers are little endian. A text is 2 octets of length, then the octets.
 //
 //	grace         8   milliseconds
 //	reselected    8   see store.View.Reselected

@@ -7,8 +7,8 @@ import (
 
 // Snapshots of old formats lack some sections. This file derives the missing data from the other sections.
 
-// InferResyncs is called instead of ParseResyncs for a snapshot below format level 6. It cancels a running resync. A running sweep continues, and ends all
-// leases that the last resync did not list.
+// InferResyncs is called instead of ParseResyncs for a snapshot below format level 6. InferResyncs cancels a running resync. A running sweep continues, and
+// ends all leases that the last resync did not list.
 func (s *Set) InferResyncs() {
 	for _, src := range s.All {
 		src.Resyncing = false

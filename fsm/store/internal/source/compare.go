@@ -43,7 +43,7 @@ type tally struct {
 const OnTheWay = 5_000
 
 func (c *comparison) add(src *Source, r record.Record, e record.Packed) {
-	// A binding that this agent's server has lost is counted even if it is new, because it cannot be on its way to that server.
+	// A new binding is normally not counted, because it may still be on its way to this agent's server. But it is counted if that server has lost it.
 	isLost := src.Lacks(e.Generation()) && src.resyncOf(e.Generation()).Agent == c.agent
 	if record.ChangeTime(e.Change()) >= c.before && !isLost {
 		return

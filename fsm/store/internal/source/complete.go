@@ -10,8 +10,9 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// Each source is known to be complete up to some time. This means that each agent began a look at that time or later, and that everything these looks
-// found is applied. This file maintains that time. Package rules uses the time to end leases. Negative answers are decided in judge.go.
+// Each source is known to be complete up to some time. This means that each agent began a look (a check of its server for changes) at that time or later, and
+// that everything these looks found is applied. This file maintains that time. Package rules uses the time to end leases. Negative answers are decided in
+// judge.go.
 
 // The lowest 16 bits of an epoch show the kind of feeder. The values are copied from proto/ingest/v1, which this package must not import.
 func isAgentEpoch(epoch uint64) bool { return uint16(epoch) == 0xfffe }
@@ -58,7 +59,7 @@ type Agent struct {
 
 	// The following fields are used from format level 15 on.
 	apartUntil     binding.Time // the time of the last look at which the server had no contact with its partner
-	wentBackAt     binding.Time // the begin of the last resync that showed that the server's data went back to an older state: see noteWentBack
+	wentBackAt     binding.Time // the start of the last resync that found the server's data reset to an older state: see noteWentBack
 	memory         uint32       // the Memory of the agent's newest finished resync, shortened to 32 bits
 	hasKept        bool         // whether the open resync has listed a client that the server had before
 	hasListedOlder bool         // whether the open resync has listed older data than the server had before
@@ -165,7 +166,7 @@ func (s *Set) advance(src *Source) {
 		return
 	}
 	if t != record.Never && t > c.complete {
-		// The source becomes complete past the end of its last resync. So no partner's resync needs the flag wentBack any more (see mayHaveLeftTogether).
+		// Clear wentBack when the complete time passes the end of the last resync. The flag was kept only for a partner's resync (see mayHaveLeftTogether).
 		if !src.Resyncing && c.complete <= src.LastResync && src.LastResync < t {
 			c.wentBack = false
 		}
@@ -228,9 +229,9 @@ func (s *Set) recordLook(src *Source, r proof.Record) {
 	partnerIsBack := s.noteContact(src, &r)
 	s.noteCut(src, &r)
 	c.notePartnerDown(&r)
-	// returns is true if the agent was forgotten because another agent seemed to replace it. Its claims were removed then, so it needs a resync.
+	// An agent "returns" if it was forgotten because another agent seemed to replace it. Its claims were removed at that time, so it needs a resync.
 	returns := c.agent(r.Agent) == nil && r.Runs && src.hasResyncOf(r.Agent)
-	// A look never evicts another agent from a full source. Otherwise running agents could evict each other for ever.
+	// If the source has no room for this agent, ignore the look and evict no other agent. Otherwise running agents could evict each other for ever.
 	if s.needsRoom(src, r.Agent) {
 		return
 	}
@@ -241,7 +242,7 @@ func (s *Set) recordLook(src *Source, r proof.Record) {
 	r.Source, r.Sole, r.Runs, r.Complete = 0, false, r.Runs || a.Runs, max(a.Complete, min(r.Complete, s.Clock))
 	if a.Partner == proof.Updated && r.Partner != proof.Updated {
 		// Use the time of this look, and not of the previous look. The previous look may be long ago, for example after an outage of the cluster, and the
-		// partner has received the leases since then.
+		// partner has received the leases that were granted in between.
 		a.contactLost = r.Complete
 		a.copiedUntil = a.Contact
 	}

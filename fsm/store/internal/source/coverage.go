@@ -18,8 +18,8 @@ import (
 // coverage records up to when agents have seen the leases of a source. Snapshots include it, so that all nodes emit the same events.
 type coverage struct {
 	leaseevent.Coverage
-	Seen binding.Time // up to when each lease was seen at a server, unless an event has said otherwise; 0: never
-	told bool         // whether an event has said that a gap has begun
+	Seen binding.Time // up to this time, each lease was seen at a server, unless an event says otherwise; 0 if no lease was ever seen
+	told bool         // whether an event has announced the present gap, in which no agent sees the source
 }
 
 // emitProofs reports how complete each source is, after agents have looked.

@@ -14,8 +14,8 @@ type Forget struct {
 	Agent   string // select only bindings whose latest report came from this agent; empty means any agent
 	Keep    bool   // keep all bindings; the cluster only stops waiting for Agent
 
-	// Maintenance keeps all bindings. The cluster stops waiting for the server of Agent, and ignores that server's claims, until the server returns. If
-	// Agent is empty, the cluster stops waiting for the partner server that has no agent.
+	// If Maintenance is set, all bindings are kept. The cluster stops waiting for the server of Agent, and ignores that server's claims, until the server
+	// returns. If Agent is empty, the cluster stops waiting for the partner server that has no agent.
 	Maintenance bool
 }
 
@@ -59,8 +59,8 @@ type pendingForget struct {
 	agent   string
 }
 
-// forgetFacts records a Forget request for the sweep. The sweep then also removes the matching facts that are in doubt. It cannot find these facts by
-// their generation, as it finds leases.
+// forgetFacts records a Forget request for the sweep. The sweep finds leases by their generation, but needs this record to find and remove the matching facts
+// that are in doubt.
 func (s *Set) forgetFacts(src *Source, missing bool, agent string) {
 	if s.Level.Facts {
 		others := slices.DeleteFunc(slices.Clone(src.forgets), func(f pendingForget) bool { return f.missing == missing && f.agent == agent })

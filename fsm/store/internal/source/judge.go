@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// In DHCPv4 leasequery, the answer "no lease" cuts a customer off. So before this answer, every agent whose server may have the lease must make a look.
-// Each look must begin after the query arrived. This file decides whether a set of looks is enough.
+// In DHCPv4 leasequery, the answer "no lease" cuts a customer off. So before this answer, every agent whose server may have the lease must make a look: it must
+// check its server for changes. Each look must begin after the query arrived. This file decides whether a set of looks is enough.
 
 // mayHaveMore reports whether a source in a view may have leases that the cluster lacks. Single leases that an operator has pushed do not count.
 func (src *Source) mayHaveMore() bool {

@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// This file detects that a DHCP server has lost data. A look cannot show a loss, because it finds only what the server still has.
+// This file detects that a DHCP server has lost data. An agent's look at its server cannot show a loss, because a look finds only what the server still has.
 //
 // If a DHCPv4 server lost data while no agent read it, clients may use leases that neither the server nor the cluster has. The source is then in doubt for
 // its longest lease time. If a DHCPv6 server lost data, clients may have renewed the missing leases. These leases are then kept as overdue for one
@@ -41,8 +41,8 @@ func (k *newestKept) add(stamp uint32) {
 	}
 }
 
-// NoteFound records that a missing lease was reported again while its source is in doubt after a loss. old is the stored lease, and e is the report.
-// The server's data may have been restored; reviewLoss checks that later.
+// NoteFound records that a missing lease was reported again while its source is in doubt after a loss. The parameter old is the stored lease, and e is the
+// report. The server's data may have been restored; reviewLoss checks that later.
 func (src *Source) NoteFound(old, e *record.Entry) {
 	x := &src.Proof.suspicion
 	inDoubt := src.Trust.LostUntil != 0 && len(src.Proof.agents) > 0 && x.until == 0
@@ -177,7 +177,7 @@ func (s *Set) judgeLoss(src *Source, st *resync, end ResyncEnd, judged binding.T
 	ageUnknown := !end.Dated && !found.repeated && (found.missing || !found.anyBefore) // and nothing links the list to the time before
 	switch {
 	case paired && !found.missing && !wentBack: // all that is old may have come from the partner, like the very first leases of a pair
-	case t.recalled && !found.anyBefore && !wentBack: // the server has never had a lease, so it cannot have lost any
+	case t.recalled && !found.anyBefore && !wentBack: // the source has never reported a lease, so nothing shows a loss
 	case wentBack, startedAnew, ageUnknown:
 		t.LostUntil = until
 		src.dismissWitnesses()
@@ -224,7 +224,7 @@ func (src *Source) compareWithEarlier(st *resync, judged binding.Time) (found ea
 // Memory, because then lost leases look the same as released ones.
 func (s *Set) wasWatched(src *Source, st *resync, since binding.Time) bool {
 	for _, a := range src.Proof.agents {
-		// Apart is accepted too, because a server that restarts has this state until it has synchronized with its partner.
+		// A server in the state Apart is treated as a partner too, because a restarted server has this state until it has synchronized with its partner.
 		partner := !a.InMaintenance() && (a.informed() || a.Partner == proof.Apart)
 		looking := a.Complete.Add(VouchFor) > st.began || a.Polls
 		watchedByPartner := a.Agent != st.Agent && partner && looking && !src.hasLostToo(st, &a)

@@ -105,8 +105,8 @@ func (s *Set) noteContact(src *Source, r *proof.Record) bool {
 	c := &src.Proof
 	regains := c.regainsContact(r.Agent, r.Partner)
 	certain := *r
-	// Cluster time may run 10 % fast, so the same old contact can seem later in each report. To correct this, move the contact back by 10 % of its age.
-	// The first MarkAfter of the age is not corrected, because a server that returns quickly would otherwise be missed.
+	// Cluster time may run 10 % fast, so the same old contact can seem later in each report. To correct this, move the contact back by 10 % of its age. Only
+	// the age beyond MarkAfter is corrected, because a server that returns quickly would otherwise be missed.
 	certain.Contact -= max(s.Clock-r.Contact-MarkAfter, 0) / 10
 	for _, a := range c.agents {
 		mayHideNewer := len(c.agents) > 2 && s.Clock >= a.maintenance.Add(VouchFor) // a server with several partners reports its oldest contact

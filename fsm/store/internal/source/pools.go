@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 )
 
-// AppendPools appends the IPv4 pools of all sources to dst. The appended pools are sorted by address, and do not overlap. It implements proof.Judge.
+// AppendPools appends the IPv4 pools of all sources to dst. The appended pools are sorted by address, and do not overlap. AppendPools implements proof.Judge.
 func (v *View) AppendPools(dst []binding.Pool) []binding.Pool {
 	from := len(dst)
 	for id := range v.Links.All() {

@@ -83,8 +83,8 @@ func (by *Reporter) Overrides(old *record.Entry) bool {
 	return by.Resync != nil && by.Resync.All && by.Resync.beganAfter(old)
 }
 
-// OverridesFact reports whether the reporter's complete list (All) began after the fact x was reported. Call it only if the reporter is sending such a
-// list.
+// OverridesFact reports whether the reporter's resync began after the fact x was reported. Call it only if that resync lists all leases of the source
+// (ResyncBegin.All).
 func (by *Reporter) OverridesFact(x *copies.Fact) bool {
 	if x.IsListed {
 		return by.Resync.beganAfter(&record.Entry{Generation: x.Generation})
@@ -144,7 +144,7 @@ func (by *Reporter) NoteRepeated(old *record.Entry, e *record.Entry) {
 			*first = earlierStamp(*first, old.Stamp+old.Valid)
 		}
 		stamp := old.Stamp
-		if by.isFromBeforeCorrection(e) { // it would look newer than all missing leases, and so hide their loss
+		if by.isFromBeforeCorrection(e) { // the old stamp would look newer than all missing leases, and so hide their loss
 			stamp = uint32(by.clock/1000) - allLifetimes
 		}
 		if !p.any || int32(stamp-p.stamp) > 0 {

@@ -130,11 +130,11 @@ func (src *Source) renewGenerations(done map[uint64]bool) {
 
 // ResyncEnd holds information about the DHCP server. A source sends this information at the end of a resync.
 type ResyncEnd struct {
-	Now     uint32 // the latest time that the server's clock has shown, in seconds modulo 2^32; 0: not known
+	Now     uint32 // the latest time that the server's clock has shown, in seconds modulo 2^32; 0 if unknown
 	Dated   bool   // whether DataAge is known
 	DataAge uint32 // minimum age of the server's lease data, in seconds
 
-	LongestLease uint32 // the longest finite lease time of the server's configuration, in seconds; 0: not known
+	LongestLease uint32 // the longest finite lease time of the server's configuration, in seconds; 0 if unknown
 	Lost         bool   // whether the agent knows that the server has lost leases that were never sent
 }
 
@@ -208,7 +208,7 @@ func (s *Set) OpenResync(src *Source, begin ResyncBegin, lastChange uint64) {
 		seen[gen].existedBefore = n > 0
 	}
 	untouched := map[uint64]bool{}
-	// Only the sessions whose leases this resync may end get a new generation. If all sessions got one, n servers would need n*n/2 generations.
+	// A session gets a new generation only if this resync may end its leases. If all sessions got one, n servers would need n*n/2 generations.
 	for i := range src.resyncs { // a session's newest resync comes last, and so decides
 		untouched[src.resyncs[i].Epoch] = !begin.mayEndLeasesOf(&src.resyncs[i])
 	}

@@ -44,7 +44,7 @@ type Origin struct {
 	Server *copies.Server
 	copies.Origin
 	IsLost   bool // a later resync did not list these leases, and the server may have lost them
-	IsUnseen bool // IsLost is true, but there is no sign that the server's data went back to an older state
+	IsUnseen bool // like IsLost, but true only if there is no sign that the server's data went back to an older state
 }
 
 // Servers returns an empty cache for the servers of all sources. Call its Reset method after each change of a source.

@@ -137,7 +137,7 @@ func (src *Source) Removes(x *copies.Fact) bool {
 	}
 	isInDoubt := !x.Held || (x.Conflict != 0 && !x.Server.Runs) // no future report will show whether this lease is still in use
 	return slices.ContainsFunc(src.forgets, func(f pendingForget) bool {
-		// The fact of an agent that the source has already forgotten has no agent name. It matches a request for any unknown agent.
+		// After an agent is forgotten, its facts have no agent name. Such a fact matches each Forget request that names an unknown agent.
 		isOfAgent := f.agent == "" || f.agent == x.Server.Agent || (x.Server.Agent == "" && src.Proof.agent(f.agent) == nil)
 		return x.Seen <= f.at && isOfAgent && (isInDoubt || (!f.missing && !x.IsListed))
 	})

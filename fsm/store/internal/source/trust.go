@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/store/internal/record"
 )
 
-// VouchFor is how long an agent's look is treated as recent.
+// VouchFor is how long an agent's look at its server is treated as recent.
 const VouchFor = 5 * time.Second
 
 // trust holds the data from which the store decides whether the cluster has all leases of an IPv4 source.

@@ -37,8 +37,7 @@ func (s *Set) noteWatch(src *Source, agent string, w proof.Watch) {
 	}
 }
 
-// noteUnwritten records that an agent's server does not write its lease file. It clears this record when a later look finds that the server writes the
-// file.
+// noteUnwritten records that an agent's server does not write its lease file. The record is cleared when the agent later finds that the server writes the file.
 func (s *Set) noteUnwritten(src *Source, r *proof.Record) {
 	a := src.Proof.agent(r.Agent)
 	if !s.Level.Watches || a == nil {
@@ -51,8 +50,8 @@ func (s *Set) noteUnwritten(src *Source, r *proof.Record) {
 	}
 }
 
-// takeUnwritten reports whether the agent of the resync st has restarted while its server did not write its lease file. If so, it clears the record of
-// noteUnwritten. While the agent was down, the server may have stopped too, and lost the leases that it had only in memory.
+// takeUnwritten reports whether the agent of the resync st has restarted while its server did not write its lease file. While the agent was down, the server
+// may have stopped too, and lost the leases that it had only in memory. If the result is true, takeUnwritten also clears what noteUnwritten has recorded.
 func (src *Source) takeUnwritten(st *resync) bool {
 	a := src.Proof.agent(st.Agent)
 	if a == nil || a.unwrittenIn == 0 || a.unwrittenIn == st.Epoch || st.isOfCommand() {
@@ -100,8 +99,8 @@ func (v *View) Unwatched(links []binding.LinkID, now binding.Time) string {
 	return ""
 }
 
-// mayServe reports whether the source of w may have leases on the link. This is true if the source defines the link. If the source defines no links at
-// all, it is true for each link that no other source defines.
+// mayServe reports whether the source of w may have leases on the link. A source may have leases on the links that it defines. A source that defines no links
+// may have leases on each link that no other source defines.
 func (v *View) mayServe(w watch, id binding.LinkID) bool {
 	labels := v.Links.Labels(id)
 	if !w.hasLinks {
