@@ -13,7 +13,7 @@ type sums struct {
 	temporary uint64      // entries of kind TA, in force or ended
 	Delegated [129]uint64 // delegated prefixes in force, by length
 
-	Facts [copies.Concerns]uint64 // the number of addresses that have stored facts, for each concern
+	Facts [copies.Concerns]uint64 // the number of addresses that have stored facts, for each copies.Concern
 }
 
 // count adds an entry to the sums, the census and the counts of its sources. uncount undoes that.

@@ -46,8 +46,8 @@ func seekFacts(p *btree.Path, tree btree.TreeRoot, a *record.Address) bool {
 
 func rootOf(t *btree.Tree) btree.TreeRoot { return btree.TreeRoot{Root: t.Root, Height: t.Height} }
 
-// FindFacts returns the stored facts of an address, with their concern and the time at which they are due. The octets point into the table. They are nil
-// if the address has no stored facts.
+// FindFacts returns the stored facts of an address, with their concern and the time at which they are due. The octets point into the table, and are nil if the
+// address has no stored facts.
 func (t *Table) FindFacts(a *record.Address) (concern copies.Concern, octets []byte, due binding.Time) {
 	if t.Sums.Facts == [copies.Concerns]uint64{} {
 		return 0, nil, 0
@@ -62,7 +62,7 @@ func (t *Table) FindFacts(a *record.Address) (concern copies.Concern, octets []b
 	return 0, nil, 0
 }
 
-// HasFacts reports whether an address has stored facts whose concern is less than the parameter end.
+// HasFacts reports whether an address has stored facts whose concern is less than "end".
 func (t *Table) HasFacts(a *record.Address, end copies.Concern) bool {
 	for concern := range end {
 		if t.Sums.Facts[concern] > 0 && seekFacts(new(btree.Path), rootOf(t.facts[concern]), a) {
@@ -100,8 +100,8 @@ func (t *Table) DropFacts(k *FactsKey) {
 	}
 }
 
-// NextFacts advances the key in the parameter at to the next address that has stored facts. It visits only concerns that are less than the parameter end.
-// If no address is left, it sets the key to the zero value and returns false.
+// NextFacts advances the key "at" to the next address that has stored facts with a concern less than "end". If no address is left, NextFacts sets the key to
+// the zero value and returns false.
 func (t *Table) NextFacts(at *FactsKey, end copies.Concern) bool {
 	for ; at.Concern < end; *at = (FactsKey{Concern: at.Concern + 1}) {
 		var p btree.Path

@@ -140,9 +140,9 @@ func (t *Table) Drop(place uint64, duid []byte, o *record.Order) bool {
 	return true
 }
 
-// Edit calls the function change on the entry with the key m, if the entry still exists, and stores the result. The function may set only fields that no
-// index depends on. For an active lease, these are the generation, the other claims, the reprieve, Replaced and the Option82Time. For an ended lease, it
-// may set the cause of the end.
+// Edit calls the function "change" on the entry with the key m, if the entry still exists, and stores the result. The function may set only fields that no
+// index depends on. For an active lease, these are the generation, the other claims, the reprieve, Replaced and the Option82Time. For an ended lease, the only
+// such field is the cause of the end.
 func (t *Table) Edit(m record.EntryKey, change func(*record.Entry)) {
 	var p btree.Path
 	if !t.locate(&p, m.Place, m.DUID, &m.Order) {
