@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/internal/proof"
 )
 
-// newMachine returns a state machine, and a function to call with the index of each applied entry. The function adds to the two digests what the machine's
-// readers see. After a restore, call it with the index 0: it then adds nothing, and skips the restored events and changes.
+// newMachine returns a state machine, and a function to call with the index of each applied entry. That function adds what the machine's readers see to the two
+// digests. After a restore, call the function with the index 0: it then adds nothing, and skips the restored events and changes.
 func newMachine(c fsm.Config, readers, local *digest) (*fsm.FSM, func(index uint64)) {
 	c.Events = leaseevent.New(64 << 20)
 	r := &reader{f: fsm.New(c), events: c.Events, shared: readers, local: local}

@@ -30,7 +30,7 @@ type Digests struct {
 	Log     string // the entries themselves
 	State   string // results, state hashes and snapshots
 	Readers string // what readers see at every node
-	Local   string // what readers see, and a restore loses
+	Local   string // what readers see only at this node, because a restore from a snapshot loses it
 }
 
 // Run replays the log. Unless restoreEvery is 0, a new state machine takes over from a snapshot after that many entries, again and again.
