@@ -19,9 +19,9 @@ import (
 // maxPEM is how long a PEM file may be, in octets: a bundle of a hundred authorities is shorter.
 const maxPEM = 1 << 20
 
-// ReadCertificates returns the certificates in a PEM file (RFC 7468) of at most 1 MiB. It decodes the file with text.ReadAll. The file must have at least
-// one certificate. Plain text, private keys and key parameters are skipped. Any other block that is not a valid certificate causes an error, which names
-// the file and the line.
+// ReadCertificates returns the certificates in a PEM file (RFC 7468) of at most 1 MiB. The text is decoded as by text.ReadAll. The file must have at least one
+// certificate. Plain text, private keys and key parameters are skipped. Any other block that is not a valid certificate causes an error, which names the file
+// and the line.
 func ReadCertificates(name string) ([]*x509.Certificate, error) {
 	blocks, err := readPEM(name)
 	if err != nil {
@@ -131,7 +131,7 @@ func beforeDER(raw []byte) []byte {
 	return raw
 }
 
-// blocksOf returns the PEM blocks in the content of a file. It passes one block at a time to encoding/pem, because that package silently skips a damaged
+// blocksOf returns the PEM blocks in the content of a file. blocksOf passes one block at a time to encoding/pem, because that package silently skips a damaged
 // block.
 func blocksOf(raw []byte) (blocks []block, _ error) {
 	decoded, err := text.ReadAll(bytes.NewReader(raw), int64(len(raw)))

@@ -12,7 +12,7 @@ import (
 // maxPassword is how long a password file may be, in octets.
 const maxPassword = 4096
 
-// ReadPassword returns the password in a file of at most 4,096 octets. It reads the file with ReadKeys, and removes any line ends after the password.
+// ReadPassword returns the password in a file of at most 4,096 octets. The text is decoded as by ReadKeys. Line ends after the password are removed.
 func ReadPassword(name string) (string, error) {
 	password, err := ReadKeys(name, maxPassword)
 	if err != nil {
@@ -21,7 +21,7 @@ func ReadPassword(name string) (string, error) {
 	return strings.TrimRight(password, "\r\n"), nil
 }
 
-// ReadKeys returns the text of a file of at most limit octets, decoded as by text.ReadAll. It also removes byte-order marks inside the text, which remain
+// ReadKeys returns the text of a file of at most limit octets, decoded as by text.ReadAll. Byte-order marks inside the text are removed too. Such marks remain
 // when files are concatenated.
 func ReadKeys(name string, limit int64) (string, error) {
 	content, err := text.ReadFile(name, limit)

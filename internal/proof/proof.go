@@ -16,8 +16,8 @@ type Partner uint8
 // The values of Partner.
 const (
 	None    Partner = iota // the server works alone
-	Shared                 // it has the leases that the other servers have granted in its pools
-	Apart                  // it has a partner, and may lack the partner's leases
+	Shared                 // the server has the leases that the other servers have granted in its pools
+	Apart                  // the server has a partner, and may lack the partner's leases
 	Assumed                // the feeder does not report the state; this is treated like Shared
 	Updated                // the server receives its partner's leases as updates, which may arrive late
 	Down                   // an operator has told the server that its partners are down
@@ -127,7 +127,8 @@ type Record struct {
 	Unwritten uint64 // the epoch of the agent's session, if its server runs without writing its lease file; else 0
 }
 
-// HasLook reports whether the record has data about a look. Otherwise only its fields Watch and Unwritten carry information.
+// HasLook reports whether the record has data about a look, which is an agent's check of its server. If not, only the fields Watch and Unwritten carry
+// information.
 func (r *Record) HasLook() bool { return r.Complete != 0 || r.Polls }
 
 // Watch says whether an agent is currently following the lease changes of its server. The values are stored in the log.
@@ -156,7 +157,7 @@ type Status struct {
 	Expected bool         // whether an agent is expected, so that leases end by the clock only up to Complete
 	Pushed   bool         // whether a command has pushed all leases of the source, so that it needs no proof
 	Listed   bool         // whether the source has begun a resync, or defines links: without that, it only has single pushed leases
-	Complete binding.Time // the source is complete up to this time; 0: it never was
+	Complete binding.Time // the source is complete up to this time; 0 if it has never been complete
 	Seen     binding.Time // up to this time, agents have seen each of the source's leases at some server
 	Agents   []Agent      // sorted by name
 	Waits    []string     // the agents for whose leases no other agent has a newer proof

@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/starttls"
 )
 
-// This file uses the Go packages in the same way as the manual and the examples of the last release. It is compiled, but never run. If an API change
+// This file uses the Go packages in the same way as the manual and the examples of the last release. The code is compiled, but never run. If an API change
 // forces you to edit this file, the change also breaks users' programs. Then add an upgrade step to the changelog.
 
 type documentedSource struct{}
@@ -51,7 +51,7 @@ var (
 		Epoch: func() uint64 { return ingestv1.AgentEpoch(1) }}
 )
 
-// This function uses the API as a program that sends leasequeries does.
+// This function stands for a user's program that sends leasequeries.
 var _ = func(ctx context.Context, nodes []string) []error {
 	secure, err := starttls.NewClient(starttls.ClientFiles{Certificate: "", Key: "", CA: ""})
 	config := requestor.Config{ClientID: []byte{}, TLS: secure}
@@ -68,7 +68,7 @@ var _ = func(ctx context.Context, nodes []string) []error {
 	}
 }
 
-// This function uses the API as a program that writes and reads DHCPv6 messages does.
+// This function stands for a user's program that writes and reads DHCPv6 messages.
 var _ = func() {
 	options, _ := dhcpv6.ClientID("").AppendBinary(nil)
 	options, _ = dhcpv6.LQQuery{Type: dhcpv6.QueryByLinkAddress, LinkAddress: netip.Addr{}}.AppendBinary(options)

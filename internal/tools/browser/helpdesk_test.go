@@ -171,7 +171,8 @@ func (s *scene) forgetsTheFormerTime() {
 	s.search("100.64.7.62", "miller-62 has")
 }
 
-// keepsFocusAndCopied makes a new finding appear above the focused link. The link must keep the focus, and a clicked button must still say "Copied".
+// keepsFocusAndCopied makes a new finding (a reported problem) appear above the hyperlink that has the focus. The link must keep the focus, and a clicked
+// button must still say "Copied".
 func (s *scene) keepsFocusAndCopied() {
 	const focused = `document.activeElement.matches(".flow a[href=nodes]") && document.activeElement.innerText == "node1"`
 	const button = "[data-id=archive-without-proof] [data-copy]" // this finding lasts for the whole test, because the sources have no agent

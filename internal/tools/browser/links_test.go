@@ -16,7 +16,7 @@ import (
 // pageLink is a link in the content of a page.
 type pageLink struct {
 	Href, Text string
-	Place      string // the link's table column or label; without either, the tag and class of the parent element
+	Place      string // the link's table column or label; if the link has neither, the tag and class of its parent element
 }
 
 const readLinks = `[...document.querySelectorAll("main a")].map(a => ({Href: a.href, Text: a.innerText,
@@ -30,7 +30,7 @@ func (b *browser) kindOf(address string) string {
 	return fmt.Sprint(page.Path, slices.Sorted(maps.Keys(page.Query())), page.Query().Get("format"))
 }
 
-// click follows the first link in the page's main content that contains the given text.
+// click follows the first link that contains the given text. Only the page's main content is searched.
 func (b *browser) click(text string) {
 	b.t.Helper()
 	errtest.Must(b.t, b.is(fmt.Sprintf(`window.left = true, [...document.querySelectorAll("main a")].find(a => a.innerText.includes(%q)).click(), true`, text)))
@@ -55,8 +55,8 @@ func (b *browser) export() []string {
 	return b.download(address)
 }
 
-// followLinks starts at the given pages, and follows one link of each kind. Two links are of the same kind if they have the same Place, the same kind of
-// source page and the same kind of target page (see kindOf). followLinks returns the kinds of pages that it has reached.
+// followLinks starts at the given pages, and follows one link of each kind. Two links are of the same kind if they have the same Place, are on the same kind of
+// page, and lead to the same kind of page (see kindOf). followLinks returns the kinds of pages that it has reached.
 func (b *browser) followLinks(from ...string) (reached map[string]bool) {
 	type step struct {
 		pageLink
