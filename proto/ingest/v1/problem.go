@@ -4,7 +4,7 @@ package ingestv1
 const (
 	ProblemUnreadable  = "unreadable"    // the agent cannot read its DHCP server
 	ProblemNoRelayData = "no-relay-data" // the DHCP server does not store relay data
-	ProblemUnstored    = "unstored"      // a setting lets the DHCP server grant what it does not store in time
+	ProblemUnstored    = "unstored"      // a setting lets the DHCP server grant leases that it stores late, or never
 	ProblemSkipped     = "skipped"       // a part of the DHCP server's configuration is not in use
 	ProblemNotice      = "notice"        // any other notice for operators
 )
