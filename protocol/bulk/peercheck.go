@@ -8,7 +8,7 @@ import (
 
 const (
 	watchEvery = time.Second
-	// peerTimeout is from when on a silent peer's place may be taken by somebody else.
+	// peerTimeout is how long a peer may be silent before another connection may take its slot.
 	peerTimeout = 5 * time.Second
 	// quietPerTurn is roughly how many idle subscribers watchPeers checks in each interval of watchEvery. A subscriber is idle if it has no data in
 	// transit. The number is limited because each check costs three system calls.
@@ -65,8 +65,8 @@ func (c *conn) askKernel(patience time.Duration) {
 	}
 }
 
-// checkSubscribers asks the kernel at once whether the subscribers still respond. It is called when a new connection needs a slot, which a dead subscriber
-// may occupy. It checks at most once per watchEvery, however many connections arrive. The caller must hold a.mu.
+// checkSubscribers asks the kernel at once whether the subscribers still respond. Call it when a new connection needs a slot, because a dead subscriber may
+// occupy one. The kernel is asked at most once per watchEvery, however many connections arrive. The caller must hold a.mu.
 func (a *admission) checkSubscribers() {
 	if time.Since(a.checked) < watchEvery {
 		return

@@ -46,8 +46,8 @@ func dialFrom(t *testing.T, h *netlab.Host, addr string) net.Conn {
 	return c
 }
 
-// quietSubscriber returns a subscriber that has acknowledged everything. The parameter others is the number of further connections at its server. The
-// returned function asks runs f, and reports whether f called askKernel for the subscriber.
+// quietSubscriber returns a subscriber that has acknowledged everything. Its server has "others" further connections. The returned function "asks" runs f, and
+// reports whether f called askKernel for the subscriber.
 func quietSubscriber(t *testing.T, others int) (c *conn, asks func(f func()) bool) {
 	w := newWritten(t)
 	w.requestor, w.subscriber, w.subscription = &requestor{subscribers: 1}, true, &query{}

@@ -45,7 +45,8 @@ func clockOf(s State) binding.Time {
 	return v.Clock()
 }
 
-// readBaseTime returns the base time for a query that is refused without a view. ok is false if the node has not applied any log entry yet.
+// readBaseTime returns the base time from this node's newest state. A refusal uses it if the query has no view of its own. ok is false if the node has not
+// applied any log entry yet.
 func (e *Engine) readBaseTime() (at binding.Time, ok bool) {
 	at = clockOf(e.state)
 	return at, at != 0

@@ -12,7 +12,7 @@ type Rehearsal struct {
 	Requestor *Requestor // the policy's access rule for the address From; must not be nil
 	From      netip.Addr
 	Type      dhcpv6.QueryType
-	RelayID   []byte // the relay-id for QueryByRelayID; if empty, every lease is selected, as if the requestor sent a matching query for each lease
+	RelayID   []byte // the relay-id for QueryByRelayID; if empty, all leases are selected, as if the requestor asked for each lease separately
 }
 
 // Judge says whether an answer would include the active lease e. The parameter link has the prefixes of the lease's link. The lease is included if the

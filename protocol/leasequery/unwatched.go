@@ -24,11 +24,12 @@ func (s *selection) findUnwatched(q *query, refused *refusal) string {
 		return ""
 	}
 	byAddress := q.kind == dhcpv6.QueryByAddress
-	// No lease can be missing if the address's lease was found, because an address has only one holder. The same is true if the address cannot be leased.
+	// In a query by address, no lease can be missing if a lease was found, because an address has only one holder. The same is true if the address cannot be
+	// leased.
 	if byAddress && (s.isOpen || !canBeLeased(q.address)) {
 		return ""
 	}
-	// nil means all links. It is also used for an address outside every link, because that address may be in any server's pool of prefixes.
+	// A nil slice means all links. The slice also stays nil for an address outside every link, because that address may be in any server's pool of prefixes.
 	var links []binding.LinkID
 	switch {
 	case !q.link.IsUnspecified() && refused != nil:

@@ -42,7 +42,8 @@ type asker func(ctx context.Context, a *attempt) error
 
 func (a *attempt) ask(ctx context.Context) error {
 	err := a.race.exchange(ctx, a)
-	// An answer without clients has not called claim yet. So call it here, to find out whether another attempt was chosen.
+	// With Config.Stream, only the first attempt that calls claim may deliver its answer. An attempt with an empty answer has not called claim yet, so call it
+	// here.
 	if isFinal(err) && a.race.config.Stream && !a.race.claim(a) {
 		return errSuperseded
 	}

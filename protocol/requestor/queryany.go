@@ -11,12 +11,11 @@ import (
 // QueryAny asks the servers in turn until one has answered completely. It then calls the callback (the argument "each") for every client in
 // that answer.
 //
-// If a server cannot be reached, closes the connection early, or answers with an error status, QueryAny sends the query to the next server.
-// If a server sends nothing for Config.Patience, QueryAny also asks the next server. It uses the first complete answer and drops the other
-// answers. After the last server, QueryAny pauses and then asks the servers again. It skips servers that have rejected the query with a
-// status that a retry would not change. All addresses of a host name are tried in turn. If no answer is complete, the error is an
-// *AttemptsError, or wraps the context's error or ErrQuery. An answer that ends with ErrUnwatched is handed over like a complete one, and
-// QueryAny returns that error.
+// If a server cannot be reached, closes the connection early, or answers with an error status, QueryAny sends the query to the next server. If a server sends
+// nothing for Config.Patience, QueryAny also asks the next server. It uses the first complete answer and drops the other answers. After the last server,
+// QueryAny pauses and then asks the servers again. It skips servers that have rejected the query with a status that a retry would not change. All addresses of
+// a host name are tried in turn. If no answer is complete, the error is an *AttemptsError, or wraps the context's error or ErrQuery. If an answer ends with
+// ErrUnwatched, the callback gets its clients as for a complete answer, and QueryAny then returns that error.
 //
 // With Config.Stream, the callback is called as soon as each client arrives. If such an answer is interrupted after its first client,
 // QueryAny fails at once.

@@ -32,8 +32,8 @@ type Answer struct {
 	view   proof.View   // nil if the query is refused
 	alone  partial.View // the view, if the node is cut off; else nil
 	proof  *proof.Set
-	began  binding.Time // leases are in force if they were so then
-	now    binding.Time // times in the messages count from it
+	began  binding.Time // the answer treats a lease as valid if the lease was valid at this time
+	now    binding.Time // the times in the messages are relative to this time
 	late   bool         // whether the view is older than leaseview.FreshFor
 	newest proof.View   // the node's newest state, which takeNewest fetches; it is held only during one call of Run or Next
 
@@ -82,8 +82,8 @@ func Begin(ctx context.Context, e *leasequery.Engine, r Request) (*Answer, error
 	return a, nil
 }
 
-// provenView asks the agents for a look, and then returns a view that includes everything they have found. The second result is the same view if the
-// answer is partial, and nil otherwise (see partial.BestView).
+// provenView asks the agents to check their servers, and then returns a view that includes everything they have found. The second result is the same view if
+// the node is cut off, and nil otherwise (see partial.BestView).
 func (a *Answer) provenView(ctx context.Context) (proof.View, partial.View, evidence, error) {
 	view, alone, err := partial.BestView(ctx, a.engine.State(), partial.StreamPatience)
 	if err != nil || alone != nil {
@@ -108,8 +108,8 @@ func (a *Answer) lastDoubt() Refusal {
 	case a.claimed && a.leases == 0:
 		return inDoubt(doubtSource)
 	}
-	// A lease that has ended at only one server of a pair puts the answer in doubt only if the answer has no leases. Otherwise a large relay would never
-	// get a complete answer, because some release is always still on its way to the other server.
+	// A lease may have ended at one server of a pair, but not yet at the other. Such a lease puts only an empty answer in doubt. With a stricter rule, a large
+	// relay would never get a complete answer, because some release is always on its way between the servers.
 	lacks := func(duid []byte, e *binding.Entry) bool {
 		return (e.State == binding.Active || a.leases == 0) && a.query.matches(duid, e)
 	}

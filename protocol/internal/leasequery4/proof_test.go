@@ -22,7 +22,7 @@ type agent struct {
 	slow    chan struct{} // a look waits until it is closed
 }
 
-// AwaitProof simulates a look by the world's agent. If the world has no agent, it returns an empty set of looks.
+// AwaitProof simulates a look: the test's agent checks its server. If the test has no agent, AwaitProof returns an empty set of looks.
 func (w *world) AwaitProof(ctx context.Context, _ []proof.Key, _ time.Duration) (*proof.Set, error) {
 	a := w.agent
 	if a == nil {

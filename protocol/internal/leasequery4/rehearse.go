@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/protocol/leasequery"
 )
 
-// Rehearse simulates a DHCPv4 query. It returns a Judge, which says for each lease whether the answer would include it. If the query would be refused,
+// Rehearse simulates a DHCPv4 query. The result is a Judge, which says for each lease whether the answer would include it. If the query would be refused,
 // Rehearse returns nil and the text of the refusal.
 func Rehearse(r leasequery.Rehearsal) (_ leasequery.Judge, refusal string) {
 	var q query

@@ -77,8 +77,8 @@ func (w *world) put(source string, changes ...binding.Change) *world {
 	return w
 }
 
-// state makes a resync of the source with the given changes. If command is true, the resync comes from a command, and the source is not in doubt
-// afterwards. Otherwise it comes from an agent, and the source is in doubt because that agent does not look.
+// state sends the given changes as a resync of the source. If "command" is true, the resync comes from a command, and the source is not in doubt afterwards.
+// Otherwise the resync comes from an agent, and the source is in doubt because that agent never checks its server.
 func (w *world) state(source string, command bool, changes ...binding.Change) *world {
 	w.t.Helper()
 	w.BeginStatement(w.next(), w.Now(), source, store.Statement{Epoch: 1, Once: command, All: command, IPv4: true})

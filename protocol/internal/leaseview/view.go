@@ -1,4 +1,4 @@
-// Package leaseview has the code for reading a view that the DHCPv6 and DHCPv4 query engines share.
+// Package leaseview has code for reading a view. The DHCPv6 and DHCPv4 query engines share this code.
 package leaseview
 
 import (
