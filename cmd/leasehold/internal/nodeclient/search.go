@@ -11,8 +11,8 @@ import (
 )
 
 // Find sends the search to the nodes in turn, until a node confirms that it has the newest leases. If no node can confirm that, Find returns the answer
-// from the most recent copy of the leases. A node of version 0.8.0 cannot search by a relay's name, and it links the IPv4 and IPv6 clients of only a few
-// customers. So if only such nodes answer, Find marks a relay's list or an export of customers as cut short.
+// from the most recent copy of the leases. A node of version 0.8.0 cannot search by a relay's name, and it matches IPv4 clients with IPv6 clients only for
+// a few customers. So if only such nodes answer, Find marks the result as cut short for a search by relay, and for an export of customers.
 func Find(ctx context.Context, call *cli.AdminCall, request *adminv1.FindRequest) (best *adminv1.FindResponse, err error) {
 	tooOld := func(r *adminv1.FindResponse) bool { return TooOld(request, r) }
 	isBetter := func(a, b *adminv1.FindResponse) bool {

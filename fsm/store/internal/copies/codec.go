@@ -16,7 +16,7 @@ import (
 //	source     2
 //	           1   each: kind, generation, end, reason, use, conflict
 //	           4   each: IAID, preferred, valid, stamp, memory, session
-//	times          last transaction, and the distances to it of At, Seen, EndAt and Since; each a signed varint
+//	times          last transaction, and the distances to it of At, Seen, EndAt, Since and Began; each a signed varint
 //	texts          agent, DUID, chain, link name, options, client-id and port. Each begins with a varint n: if n is even, n/2 octets follow;
 //	               otherwise it is the same as text number n/2 of the address
 //
@@ -37,7 +37,7 @@ func (x *Fact) words() [6]*uint32 {
 	return [...]*uint32{&x.IAID, &x.Preferred, &x.Valid, &x.Stamp, &x.Memory, &x.Session}
 }
 
-func (x *Fact) times() [4]*Time { return [...]*Time{&x.At, &x.Seen, &x.EndAt, &x.Since} }
+func (x *Fact) times() [5]*Time { return [...]*Time{&x.At, &x.Seen, &x.EndAt, &x.Since, &x.Began} }
 
 func (x *Fact) texts() [texts - 1]*[]byte {
 	return [...]*[]byte{&x.DUID, &x.Chain, &x.LinkName, &x.Options, &x.ClientID, &x.Port}
@@ -45,7 +45,7 @@ func (x *Fact) texts() [texts - 1]*[]byte {
 
 // mostOctets returns an upper limit for the size of the encoding of x.
 func (x *Fact) mostOctets() int {
-	n := fixedOctets + 5*binary.MaxVarintLen64 + texts*binary.MaxVarintLen16 + len(x.Server.Agent)
+	n := fixedOctets + 6*binary.MaxVarintLen64 + texts*binary.MaxVarintLen16 + len(x.Server.Agent)
 	for _, text := range x.texts() {
 		n += len(*text)
 	}

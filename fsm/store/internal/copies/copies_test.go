@@ -143,7 +143,7 @@ func TestDeletionEndsTheCopyOfARetiredSource(t *testing.T) {
 func TestRenewalInTheSecondOfAMoveDoesNotUndoIt(t *testing.T) {
 	p := newPair(false)
 	p.play("A+1Q B+1Q A+1P")
-	p.granted["1Q"] = p.granted["1P"] + 500 // only the agent of B reports the renewal
+	p.granted["1Q"] = p.granted["1P"] + 500 // the renewal is in the second of the move, and only B reports it below
 	if got := p.describe(p.play("B+1Q")); got != "1P" {
 		t.Errorf("the answer is %s, want 1P", got)
 	}
@@ -213,7 +213,7 @@ func TestOctets(t *testing.T) {
 	p := newPair(false)
 	p.play("A+1P B+1P Ax1")
 	got := new(copies.Codec).Append(nil, p.facts)
-	const want = "010101000000020400000000000000000000100e00000ad2496b0000000000000000a0dce385e36800e0d702e0d7029fdce385e36802410231000505050250030201000000000003000000000000000000100e00000ad2496b0000000000000000a0dce385e36800f0ab019fdce385e3689fdce385e3680242030505050507"
+	const want = "010101000000020400000000000000000000100e00000ad2496b0000000000000000a0dce385e36800e0d702e0d7029fdce385e3689fdce385e36802410231000505050250030201000000000003000000000000000000100e00000ad2496b0000000000000000a0dce385e36800f0ab019fdce385e3689fdce385e3689fdce385e3680242030505050507"
 	if fmt.Sprintf("%x", got) != want {
 		t.Errorf("octets %x, want %s", got, want)
 	}

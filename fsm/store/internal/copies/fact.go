@@ -42,8 +42,8 @@ type Server struct {
 	Apart              Time // the last time at which an agent saw that a server of this source had no contact with its partner
 	AloneFrom, AloneTo Time // the last period in which this server had no contact with its partner
 
-	Memory   uint32 // the Origin.Memory of the server's newest resync
-	WentBack Time   // the start of the last resync that showed that the server has lost data or has returned to older data
+	WentBack   Time   // the start of the last resync that showed that the server has lost data or has returned to older data
+	WentBackTo uint32 // the Origin.Memory of that resync
 }
 
 // counts reports whether the server has an agent and is not in maintenance.
@@ -120,6 +120,7 @@ type Origin struct {
 	Generation      uint8
 	IsListed        bool   // whether Generation is valid. It stays valid only while a later resync must check whether the server still has the lease
 	Memory, Session uint32 // Memory changes when the server may have lost data, and Session when its agent restarts
+	Began           Time   // when the resync began; 0 if that is not known
 }
 
 // Verdict holds the results of the last call of Derive for one fact.

@@ -200,7 +200,7 @@ func (x *Fact) renew(by *Reporter, r *Fact, isLater bool) {
 	x.Passed, x.End = x.Passed && !isLater, NoEnd
 }
 
-// isInferred reports whether the cluster has inferred the end of x, from a resync or an expiry. Otherwise a server has reported the end, if there is one.
+// isInferred reports whether the cluster has inferred the end of x, from a resync or an expiry. It is false for an end that a server has reported.
 func (x *Fact) isInferred() bool { return x.Reason == binding.Swept || x.Reason == binding.Expired }
 
 func (x *Fact) end(how End, reason binding.State, at, now Time) {
@@ -240,7 +240,7 @@ func (x *Fact) EndReplaced(now Time) {
 // TakeBack clears the end and the Unseen mark of x, if a later resync has shown that the server has lost data. Leave had assumed that the client gave up
 // the lease between two sessions of the agent, but the server may simply have lost the lease.
 func (x *Fact) TakeBack() {
-	isOfFormerData := x.Memory != x.Server.Memory && x.At < x.Server.WentBack
+	isOfFormerData := x.At < x.Server.WentBack && x.Began <= x.Server.WentBack && x.Memory != x.Server.WentBackTo
 	if x.Unseen && x.End <= Overwritten && isOfFormerData {
 		x.End, x.Unseen, x.Settled = NoEnd, false, false
 	}

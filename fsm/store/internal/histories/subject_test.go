@@ -45,7 +45,7 @@ func newSubject(k kind, level uint32) *subject {
 }
 
 // freshLooks returns a set of proofs in which every agent has just checked its server. The judge passes this set to its queries, so that any doubt in an
-// answer comes from the store's state, and not from an absent agent. The judge tracks absent agents separately, in presence.
+// answer comes from the store's state, and not from an absent agent. The type "presence" tracks which agents are absent.
 func freshLooks(k kind) *proof.Set {
 	set := &proof.Set{Looks: map[string][]proof.Look{}}
 	for server := range k.serverCount() {

@@ -249,7 +249,8 @@ func (r *Derived) judgeAbsence(x *copies.Fact) (isRemoved bool) {
 	case state == binding.Swept:
 		r.leave(x, x.Memory, copies.Deleted)
 	case origin.IsLost && origin.IsUnseen && x.Shadowed:
-		r.leave(x, x.Server.Memory, copies.Overwritten)
+		newest, _ := r.servers.NewestOrigin(x.Server)
+		r.leave(x, newest.Memory, copies.Overwritten)
 	case origin.IsLost:
 		x.Held, x.Unseen = false, origin.IsUnseen
 	}

@@ -156,8 +156,8 @@ func (r *Derived) hasClaim(s *copies.Server, owner *copies.Fact) bool {
 	return false
 }
 
-// setPort copies the relay data from the fact a.Port to the lease e. That fact may differ from the newest version of the lease, because many reports have
-// no option 82: a unicast renewal bypasses the relay, and the partner of a dhcpd never gets the option.
+// setPort copies the relay data of the answer to the lease e. The relay data may come from an older report (a.Port) than the lifetimes (a.Version).
+// Many reports have no option 82: a unicast renewal bypasses the relay, and the partner of a dhcpd never gets the option.
 func (r *Derived) setPort(e *record.Entry, a *copies.Answer) {
 	port := a.Port
 	switch {

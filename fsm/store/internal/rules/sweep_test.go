@@ -7,6 +7,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
+	"github.com/leasehold/leasehold/internal/proof"
 )
 
 // TestWhatAMissingLeaseMeans goes through the table of judge.
@@ -150,5 +151,54 @@ func TestLeasesMissingAfterTheAgentsRestart(t *testing.T) {
 		s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", a.Epoch, store.StatementEnd{Now: uint32(s.Now / 1000)})
 		s.Settle()
 		s.WantLeases(t, tc.name, tc.want)
+	}
+}
+
+// A client releases its address while the agent is down, and a second client gets the address and releases it too. Only a loss of data after the
+// first client's lease was reported can bring that lease back. The agent's very first resync is no such loss, although it repeats no known lease.
+func TestUnseenReleaseReturnsOnlyAfterALaterLoss(t *testing.T) {
+	grant := func(client int, at binding.Time) binding.Change {
+		c := storetest.Grant6(client, at)
+		c.Binding.Valid = 3600
+		return c
+	}
+	for _, tc := range []struct {
+		name               string
+		memory             uint64 // of the resync after the agent's restart
+		isListed, isBackup bool   // whether that resync lists the second client; whether a last resync shows older data
+		want               uint64
+	}{
+		{"the agent restarts", 1, true, false, 1},
+		{"the machine restarts", 2, true, false, 1},
+		{"the second client comes after the machine's restart", 2, false, false, 1},
+		{"the server is restored later", 2, true, true, 2},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			s, a := storetest.NewDriver(), storetest.Run("a", 1)
+			first, other := grant(1, s.Now-60_000), grant(2, s.Now-60_000)
+			s.State6("x", a, first, other)
+			s.LookAlone(10, proof.None, "a")
+
+			s.Now += 10_000
+			second := grant(3, s.Now)
+			second.Binding.Prefix = first.Binding.Prefix
+			if a.Epoch, a.Memory = a.Epoch+1, tc.memory; tc.isListed {
+				s.State6("x", a, second, other)
+			} else {
+				s.State6("x", a, other)
+				s.Send("x", a.Epoch, second)
+			}
+			s.LookAlone(10, proof.None, "a")
+			s.Send("x", a.Epoch, s.EndOf(second, binding.Released))
+			s.LookAlone(10, proof.None, "a")
+			s.Restart(t)
+
+			if a.Memory++; tc.isBackup {
+				other = grant(2, other.Binding.LastTransaction-60_000)
+			}
+			s.State6("x", a, other)
+			s.LookAlone(10, proof.None, "a")
+			s.WantLeases(t, "after the last resync", tc.want)
+		})
 	}
 }

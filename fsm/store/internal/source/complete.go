@@ -60,7 +60,7 @@ type Agent struct {
 	// The following fields are used from format level 15 on.
 	apartUntil     binding.Time // the time of the last look at which the server had no contact with its partner
 	wentBackAt     binding.Time // the start of the last resync that found the server's data reset to an older state: see noteWentBack
-	memory         uint32       // the Memory of the agent's newest finished resync, shortened to 32 bits
+	wentBackTo     uint32       // the Memory of that resync
 	hasKept        bool         // whether the open resync has listed a client that the server had before
 	hasListedOlder bool         // whether the open resync has listed older data than the server had before
 }
@@ -235,7 +235,6 @@ func (s *Set) recordLook(src *Source, r proof.Record) {
 	if s.needsRoom(src, r.Agent) {
 		return
 	}
-	s.makeRoomForAgent(src, r.Agent)
 	a := c.edit(r.Agent)
 	a.needsResync, r.Replaces, r.Contact = a.needsResync || returns, "", min(r.Contact, s.Clock)
 	r.Watch, r.Unwritten = proof.NoWatch, 0

@@ -208,7 +208,8 @@ func (s *Set) OpenResync(src *Source, begin ResyncBegin, lastChange uint64) {
 		seen[gen].existedBefore = n > 0
 	}
 	untouched := map[uint64]bool{}
-	// A session gets a new generation only if this resync may end its leases. If all sessions got one, n servers would need n*n/2 generations.
+	// A generation is a small number that marks leases, and there are only 256. Another session gets a new one only if this resync may end its leases.
+	// Otherwise each resync would use up one generation for each server of the source.
 	for i := range src.resyncs { // a session's newest resync comes last, and so decides
 		untouched[src.resyncs[i].Epoch] = !begin.mayEndLeasesOf(&src.resyncs[i])
 	}

@@ -99,7 +99,7 @@ func (src *Source) describeAgent(s *copies.Server, a *Agent) {
 		return
 	}
 	s.Maintenance, s.Database, s.Looked = a.maintenance, a.Database, src.Proof.provenFor(a)
-	s.Memory, s.WentBack = a.memory, a.wentBackAt
+	s.WentBack, s.WentBackTo = a.wentBackAt, a.wentBackTo
 	if a.hadUpdates {
 		s.AloneFrom, s.AloneTo = a.contactLost, a.apartUntil
 	}
@@ -126,7 +126,7 @@ func (c *Servers) Of(number uint16, gen uint8) Origin {
 	src := c.sources.find(number)
 	o := Origin{Server: c.Named(number, []byte(src.singleAgentOf(gen))), Generation: gen, IsListed: true}
 	if of := src.resyncOf(gen); of != nil {
-		o.Memory, o.Session, o.IsLost = of.memory(), sessionOf(of.Epoch), of.lost
+		o.Memory, o.Session, o.Began, o.IsLost = of.memory(), sessionOf(of.Epoch), of.began, of.lost
 		o.IsUnseen = of.lost && o.Server.Runs && o.Server.WentBack <= of.began
 	}
 	c.origins = append(c.origins, o)
@@ -184,9 +184,9 @@ func (s *Set) noteWentBack(src *Source, st *resync, end ResyncEnd) {
 		return x.Epoch == st.Epoch && x.lost && x.began >= a.wentBackAt && src.LeasesByGeneration[x.gen] > 0
 	})
 	if a.hasListedOlder || !a.hasKept || end.Lost || isYoung || wasSeenToLose {
-		a.wentBackAt = st.began
+		a.wentBackAt, a.wentBackTo = st.began, st.memory()
 	}
-	a.memory, a.hasKept, a.hasListedOlder = st.memory(), false, false
+	a.hasKept, a.hasListedOlder = false, false
 }
 
 // NoteUndoneLease checks whether the IPv4 lease e shows that the server was restored from a backup. The sign is that a restarted agent lists e, although
