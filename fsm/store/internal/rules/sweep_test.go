@@ -202,3 +202,20 @@ func TestUnseenReleaseReturnsOnlyAfterALaterLoss(t *testing.T) {
 		})
 	}
 }
+
+// At its start, Kea's agent sends the lease file with one Memory, and then Kea's list with another. An operator overwrites a lease before the list has
+// reached it. That looks like a loss, so the overwritten lease returns when the new client leaves.
+func TestLeaseOverwrittenDuringTheFirstList(t *testing.T) {
+	s, a := storetest.NewDriver(), storetest.Run("a", 1)
+	first, second := storetest.Grant6(1, s.Now), storetest.Grant6(2, s.Now+1000)
+	first.Binding.Valid, second.Binding.Prefix = 3600, first.Binding.Prefix
+	s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", a)
+	s.Send("x", a.Epoch, first)
+
+	s.Now, a.Memory = s.Now+1000, 2
+	s.State6("x", a, second)
+	s.LookAlone(2, proof.None, "a")
+	s.Send("x", a.Epoch, s.EndOf(second, binding.Released))
+	s.LookAlone(2, proof.None, "a")
+	knownCase(t, s.Len() == 0, "the overwritten lease stays ended")
+}
