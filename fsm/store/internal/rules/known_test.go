@@ -2,8 +2,8 @@ package rules_test
 
 import "testing"
 
-// The rules are known to give a wrong answer for some rare inputs. Each of these inputs needs three faults at once, or a wrong clock and another fault.
-// The client's next renewal corrects the answer. To list these inputs, search for knownCase.
+// The rules are known to give a wrong answer for some rare inputs. "What goes wrong" in DESIGN.md of package copies describes them.
+// To list these inputs, search for knownCase.
 
 // knownCase marks an input for which the rules are known to give a wrong answer. It fails the test if the answer is right, so that the list of known cases
 // stays up to date.
