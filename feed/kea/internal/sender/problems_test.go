@@ -113,7 +113,8 @@ func TestAwayWhileKeaIsUnreachable(t *testing.T) {
 	keatest.State(s.Server).NoteAnswer(nil)
 	s.wantAway("it answers again", true, true)
 	errtest.Must(t, s.pageReader().Resync(t.Context(), "a test", func(_ context.Context, c input.Message) error {
-		s.wantAway("during the resync", keatest.Is[*input.Begin](c), true)
+		isBegin := keatest.Is[*input.Begin](c)
+		s.wantAway("during the resync", isBegin, isBegin)
 		return nil
 	}))
 	s.wantAway("after the resync", false, false)
