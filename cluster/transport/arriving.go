@@ -13,19 +13,19 @@ type arrivingSnapshot struct {
 	shown *atomic.Pointer[arrivingSnapshot]
 }
 
-// Read reads from the snapshot, and makes the progress visible to Transport.Arriving. The end of the snapshot or a read error clears the progress. Raft
-// always reads that far, even if it refuses the snapshot.
+// Read reads from the snapshot, and makes the progress visible to Transport.Arriving.
 func (s *arrivingSnapshot) Read(b []byte) (int, error) {
 	s.shown.Store(s)
 	n, err := s.data.Read(b)
-	if s.read.Add(int64(n)); err != nil {
-		s.shown.CompareAndSwap(s, nil)
-	}
+	s.read.Add(int64(n))
 	return n, err
 }
 
+// hide clears the progress. Call it when Raft has installed or refused the snapshot.
+func (s *arrivingSnapshot) hide() { s.shown.CompareAndSwap(s, nil) }
+
 // Arriving returns the progress of a snapshot that the leader is sending to this node: the octets received so far, and the total size. Both results are 0
-// if no snapshot is being received.
+// if no snapshot is being received or installed.
 func (t *Transport) Arriving() (read, size int64) {
 	if s := t.arriving.Load(); s != nil {
 		return s.read.Load(), s.size

@@ -4,23 +4,32 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"testing/iotest"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-func TestProgressOfASnapshotEndsWithIt(t *testing.T) {
-	for name, rest := range map[string]io.Reader{"whole": strings.NewReader("defghij"), "cut off": iotest.ErrReader(io.ErrUnexpectedEOF)} {
-		var tr Transport
-		s := &arrivingSnapshot{data: io.MultiReader(strings.NewReader("abc"), rest), size: 10, shown: &tr.arriving}
-		want := func(wantRead, wantSize int64) {
-			t.Helper()
-			if read, size := tr.Arriving(); read != wantRead || size != wantSize {
-				t.Errorf("%s: %d of %d octets, want %d of %d", name, read, size, wantRead, wantSize)
-			}
+func TestProgressOfASnapshotLastsUntilItIsInstalled(t *testing.T) {
+	from, to := newTestTransport(t, "c", "a"), newTestTransport(t, "c", "b")
+	inbox := to.Pace(to, Pacing{}).Consumer()
+	want := func(wantRead, wantSize int64) {
+		t.Helper()
+		if read, size := to.Arriving(); read != wantRead || size != wantSize {
+			t.Errorf("%d of %d octets, want %d of %d", read, size, wantRead, wantSize)
 		}
-		want(0, 0)
-		_, _ = s.Read(make([]byte, 5)) // the next line checks how much was read
-		want(3, 10)
-		_, _ = io.Copy(io.Discard, s)
-		want(0, 0)
 	}
+	sent := make(chan error, 1)
+	go func() {
+		sent <- from.InstallSnapshot("b", to.LocalAddr(), &raft.InstallSnapshotRequest{Size: 10}, &raft.InstallSnapshotResponse{}, strings.NewReader("abcdefghij"))
+	}()
+	rpc := <-inbox
+	want(0, 0)
+	_, _ = rpc.Reader.Read(make([]byte, 3)) // the next line checks how much was read
+	want(3, 10)
+	_, _ = io.Copy(io.Discard, rpc.Reader)
+	want(10, 10)
+	rpc.Respond(&raft.InstallSnapshotResponse{}, nil)
+	errtest.Must(t, <-sent)
+	want(0, 0)
 }

@@ -147,9 +147,10 @@ func (p *paced) passSnapshot(rpc raft.RPC, size int64) {
 		rpc.Respond(&raft.InstallSnapshotResponse{}, fmt.Errorf("read the beginning of a snapshot: %w", err))
 		return
 	}
-	rpc.Reader = &arrivingSnapshot{data: data, size: size, shown: p.arriving}
+	s := &arrivingSnapshot{data: data, size: size, shown: p.arriving}
+	rpc.Reader = s
 	select {
-	case p.inbox <- rpc:
+	case p.inbox <- p.layer.beforeAnswer(rpc, func(raft.RPCResponse) { s.hide() }):
 	case <-p.layer.done:
 	}
 }

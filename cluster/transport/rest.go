@@ -70,14 +70,21 @@ func complete(req *raft.AppendEntriesRequest) uint64 {
 
 // markNeedless wraps rpc so that a successful answer has NoRetryBackoff set, the mark of an unneeded repetition.
 func (l *Layer) markNeedless(rpc raft.RPC) raft.RPC {
+	return l.beforeAnswer(rpc, func(answer raft.RPCResponse) {
+		if resp, ok := answer.Response.(*raft.AppendEntriesResponse); ok && resp.Success {
+			resp.NoRetryBackoff = true
+		}
+	})
+}
+
+// beforeAnswer wraps rpc so that f is called with Raft's answer, before the answer is sent.
+func (l *Layer) beforeAnswer(rpc raft.RPC, f func(raft.RPCResponse)) raft.RPC {
 	to, from := rpc.RespChan, make(chan raft.RPCResponse, 1)
 	rpc.RespChan = from
 	l.begin(func() {
 		select {
 		case answer := <-from:
-			if resp, ok := answer.Response.(*raft.AppendEntriesResponse); ok && resp.Success {
-				resp.NoRetryBackoff = true
-			}
+			f(answer)
 			to <- answer // does not block: the channel has a buffer of one
 		case <-l.done:
 		}

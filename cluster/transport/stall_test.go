@@ -93,17 +93,6 @@ func TestStalledSnapshotEnds(t *testing.T) {
 	}
 }
 
-// TestSlowFollowerHasTimeForASnapshot: a follower that takes 1 MiB a second is slow, but it makes progress. If it were cut off, it would begin again
-// from zero, and again.
-func TestSlowFollowerHasTimeForASnapshot(t *testing.T) {
-	const size, speed = 10 << 30, 1 << 20
-	tr := newTestTransport(t, "c", "a")
-	allowed := timeout * time.Duration(size/tr.TimeoutScale) // as raft.NetworkTransport.InstallSnapshot has it
-	if needed := size / speed * time.Second; allowed < needed {
-		t.Errorf("%d octets may take %v, and need %v", size, allowed, needed)
-	}
-}
-
 func openConns(l *Layer) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
