@@ -20,7 +20,7 @@ import (
 const minHeadroomPercent = 7
 
 // SaveMemory tunes the garbage collector until stop is called. It lets the heap grow by about headroom octets between two collections. It also sets Go's
-// memory limit from the limit of the container or systemd unit. The environment variables GOGC and GOMEMLIMIT take precedence.
+// memory limit from the limit of the container or systemd unit, and warns if that limit is too low. The environment variables GOGC and GOMEMLIMIT take precedence.
 func SaveMemory(log *slog.Logger, headroom uint64) (stop func()) {
 	if _, err := memlimit.Set(); err != nil {
 		log.Debug("cannot read the memory limit of the process", "error", err)
@@ -33,6 +33,7 @@ func SaveMemory(log *slog.Logger, headroom uint64) (stop func()) {
 	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
 		log.Info("the garbage collector keeps memory below a limit", "mib", limit>>20)
 		tuning.Go(func() { correctLimit(ctx, limit) })
+		tuning.Go(func() { warnNearLimit(ctx, log, limit, neededMemory) })
 	}
 	return func() {
 		cancel()
@@ -92,6 +93,39 @@ func correctLimit(ctx context.Context, limit int64) {
 			return
 		}
 	}
+}
+
+// When the process warns that its memory limit is too low.
+const (
+	nearLimitPercent = 90
+	warningPause     = 10 * time.Minute
+)
+
+// warnNearLimit warns while the needed memory is near the limit or above it, until ctx ends. It looks often, because the kernel may kill the process soon
+// afterwards.
+func warnNearLimit(ctx context.Context, log *slog.Logger, limit int64, needed func() int64) {
+	for {
+		pause := 100 * time.Millisecond
+		if n := needed(); n >= limit/100*nearLimitPercent {
+			log.Warn("this process has too little memory, and may get slow or be killed: raise the memory limit of its container or unit, or GOMEMLIMIT if that is set",
+				"needed_mib", n>>20, "limit_mib", limit>>20)
+			pause = warningPause
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// neededMemory returns how many octets of physical memory no garbage collection can free: the live heap, the stacks and Go's own tables.
+func neededMemory() int64 {
+	s := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}, {Name: "/memory/classes/heap/free:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"}}
+	metrics.Read(s)
+	besideHeap := s[0].Value.Uint64() - s[1].Value.Uint64() - s[2].Value.Uint64() - s[3].Value.Uint64()
+	return int64(liveHeap()+besideHeap) - notResident()
 }
 
 // notResident returns how many octets Go counts toward its memory limit although they use no physical memory. It returns 0 if the operating system does

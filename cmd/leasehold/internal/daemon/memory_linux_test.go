@@ -31,6 +31,14 @@ func TestLimitCountsOnlyWhatIsResident(t *testing.T) {
 		slabs[i] = 1
 	}
 	waittest.Until(t, "they count when they are used again", func() bool { return debug.SetMemoryLimit(-1) < limit+size/2 })
+	runtime.GC()
+	if needed := neededMemory(); needed < size*3/4 {
+		t.Errorf("a live heap of %d octets needs %d", size, needed)
+	}
+	errtest.Must(t, unix.Madvise(slabs, unix.MADV_DONTNEED))
+	if needed := neededMemory(); needed > size/2 {
+		t.Errorf("%d octets are needed, although the heap was returned", needed)
+	}
 	runtime.KeepAlive(slabs)
 	if got := logged.String(); strings.Count(got, "level=INFO") != 1 || !strings.Contains(got, "mib=1024") {
 		t.Errorf("the log has %q, want the limit once", got)

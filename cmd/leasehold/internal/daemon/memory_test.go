@@ -1,11 +1,14 @@
 package daemon
 
 import (
+	"context"
 	"log/slog"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"strings"
 	"testing"
+	"testing/synctest"
 )
 
 const headroom = 32 << 20
@@ -40,4 +43,18 @@ func TestCollectorFollowsTheHeap(t *testing.T) {
 	await(func(percent uint64) bool { return percent <= 10 })
 	runtime.KeepAlive(large)
 	await(func(percent uint64) bool { return percent == 100 })
+}
+
+func TestTooLittleMemoryIsNamed(t *testing.T) {
+	for needed, want := range map[int64]int{80 << 20: 0, 95 << 20: 2, 200 << 20: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), warningPause*3/2)
+			defer cancel()
+			var logged strings.Builder
+			warnNearLimit(ctx, slog.New(slog.NewTextHandler(&logged, nil)), 100<<20, func() int64 { return needed })
+			if got := strings.Count(logged.String(), "level=WARN"); got != want {
+				t.Errorf("%d of 100 MiB: %d warnings, want %d", needed>>20, got, want)
+			}
+		})
+	}
 }
