@@ -150,7 +150,7 @@ func requireDamagedAreRefused(t *testing.T, n *localcluster.Node, file string) {
 		bad := filepath.Join(dir, name)
 		errtest.Must(t, os.WriteFile(bad, tc.content, 0o600))
 		for _, args := range [][]string{{"snapshot", "restore", bad, "--config", n.Config}, {"snapshot", "inspect", bad}} {
-			if status, _, stderr := clitest.Run(t, args...); status != 1 || !strings.Contains(stderr, bad) || !strings.Contains(stderr, tc.says) {
+			if status, _, stderr := clitest.Run(t, args...); status != 1 || !strings.Contains(stderr, bad+" is damaged") || !strings.Contains(stderr, tc.says) {
 				t.Errorf("leasehold %v: status %d, %s; want %q", args, status, stderr, tc.says)
 			}
 		}

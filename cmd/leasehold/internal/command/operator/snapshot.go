@@ -49,7 +49,7 @@ func snapshotInspectCommand() *cobra.Command {
 			defer in.Close()
 			info, err := fsm.VerifySnapshot(bufio.NewReaderSize(in, 1<<16))
 			if err != nil {
-				return fmt.Errorf("%s: %w", args[0], err)
+				return snapshotFileError(args[0], err)
 			}
 			if asJSON {
 				return cli.PrintJSON(cmd.OutOrStdout(), SnapshotJSON(args[0], info))
@@ -100,7 +100,7 @@ func snapshotRestoreCommand() *cobra.Command {
 				GRPCAddress: cmp.Or(cfg.GRPC.Advertise, cfg.GRPC.Listen)}
 			done, err := cluster.Restore(cmd.Context(), r, bufio.NewReaderSize(in, 1<<16), log)
 			if err != nil {
-				return fmt.Errorf("%s: %w", args[0], err)
+				return snapshotFileError(args[0], err)
 			}
 			if asJSON {
 				printDocumentVersions(cmd.ErrOrStderr(), done.Documents)
@@ -187,3 +187,11 @@ func printRestored(w io.Writer, r cluster.Restored) error {
 
 // formatTime formats a cluster time as RFC 3339 in UTC.
 func formatTime(t binding.Time) string { return time.UnixMilli(int64(t)).UTC().Format(time.RFC3339) }
+
+// snapshotFileError adds the file's name to an error from reading a saved snapshot, and says what to do about damage.
+func snapshotFileError(file string, err error) error {
+	if errors.Is(err, fsm.ErrCorrupt) {
+		return fmt.Errorf("%s is damaged, or is no snapshot. Use another backup, or make a new one if the cluster runs: %w", file, err)
+	}
+	return fmt.Errorf("%s: %w", file, err)
+}
