@@ -16,7 +16,8 @@ const (
 	Disk      Kind = "disk"      // the disk with the node's log has stalled
 	NoVote    Kind = "no vote"   // only in /readyz/voter: the node wants a vote, and has none yet
 	Draining  Kind = "draining"  // the node is shutting down gracefully
-	Restoring Kind = "restoring" // the node is reading its newest snapshot, or receiving the leader's
+	Restoring Kind = "restoring" // the node is reading its newest snapshot
+	Receiving Kind = "receiving" // the node is receiving or installing the leader's snapshot
 	Stopping  Kind = "stopping"  // Raft or the HTTP server has shut down
 	Removed   Kind = "removed"   // the node was removed from the cluster
 	Revoked   Kind = "revoked"   // the other nodes refuse the node's certificate
@@ -36,6 +37,12 @@ func (k Kind) Reason(explanation string) string { return string(k) + ": " + expl
 func KindOf(reason string) Kind {
 	kind, _, _ := strings.Cut(reason, ":")
 	return Kind(kind)
+}
+
+// Explanation returns a reason without its kind.
+func Explanation(reason string) string {
+	_, explanation, _ := strings.Cut(reason, ": ")
+	return explanation
 }
 
 // Has reports whether any of the reasons has one of the kinds.

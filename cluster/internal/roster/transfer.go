@@ -108,7 +108,7 @@ func (ro *Roster) transferTarget(ctx context.Context, to string) (contract.Membe
 func unfit(d contract.Description) string {
 	for _, r := range d.Reasons {
 		switch notready.KindOf(r) {
-		case notready.Diverged, notready.Disk, notready.Draining, notready.Restoring, notready.Stopping:
+		case notready.Diverged, notready.Disk, notready.Draining, notready.Restoring, notready.Receiving, notready.Stopping:
 			return r
 		}
 	}

@@ -47,7 +47,7 @@ type Facts struct {
 	KnowsLeader bool
 	Unclear     string // why it cannot decide which cluster to join
 
-	SnapshotRead, SnapshotSize int64 // while the leader sends this node a snapshot: the octets received so far, and the total
+	SnapshotRead, SnapshotSize int64 // while the node receives or installs the leader's snapshot: the octets received so far, and the total
 }
 
 // Answer is what a relay's query gets.
@@ -186,7 +186,7 @@ func reasons(f *Facts, l Limits, answer Answer) (r Reasons) {
 	case f.HoldsReads != "" && f.Leads, f.LeaderHoldsReads:
 		return r | waiting
 	}
-	r.addIf(f.SnapshotSize > 0, restoring)
+	r.addIf(f.SnapshotSize > 0, receiving)
 	r.addIf(!f.KnowsLeader && !f.Leads, noLeader)
 	r.addIf(!f.Confirmed, replaying)
 	r.addIf(f.Confirmed, stale)

@@ -150,7 +150,7 @@ func TestLimitsOfPartialAnswers(t *testing.T) {
 		{"reads its snapshot", []change{restarted, func(f *Facts, _ *Limits) { f.Restoring = true }}, outcome{reasons: "restoring", refusal: partial.Starting}},
 		{"catches up", []change{restarted}, outcome{reasons: "replaying", refusal: partial.Starting}},
 		{"gets a snapshot", []change{restarted, func(f *Facts, _ *Limits) { f.SnapshotRead, f.SnapshotSize = 1, 2 }},
-			outcome{reasons: "restoring, replaying", refusal: partial.Starting}},
+			outcome{reasons: "receiving, replaying", refusal: partial.Starting}},
 		{"stops", []change{old, stops}, outcome{answer: Partial, reasons: "draining, stale"}},
 		{"long max_staleness, no majority", []change{old, cutOff, longStaleness},
 			outcome{answer: Partial, reasons: "isolated, partial, no leader, stale", recent: true}},

@@ -16,6 +16,7 @@ const (
 	draining
 	disk
 	restoring
+	receiving
 	stopping
 	removed
 	joining
@@ -53,11 +54,12 @@ func explain(one Reasons, f *Facts) string {
 	case disk:
 		return notready.Disk.Reason(f.DiskStalled.Error())
 	case restoring:
-		if f.SnapshotSize > 0 {
-			return notready.Restoring.Reason(fmt.Sprintf("%d %% of the leader's snapshot have arrived, which has %.1f MB",
-				100*f.SnapshotRead/f.SnapshotSize, float64(f.SnapshotSize)/1e6))
-		}
 		return notready.Restoring.Reason("the newest snapshot is being read")
+	case receiving:
+		if f.SnapshotRead == f.SnapshotSize {
+			return notready.Receiving.Reason("the leader's snapshot has arrived, and is being read")
+		}
+		return notready.Receiving.Reason(fmt.Sprintf("%d %% of the leader's snapshot of %.1f MB have arrived", 100*f.SnapshotRead/f.SnapshotSize, float64(f.SnapshotSize)/1e6))
 	case stopping:
 		return notready.Stopping.Reason("raft has ended")
 	case removed:

@@ -75,11 +75,16 @@ func hasReason(n *adminv1.NodeStatus, kinds ...notready.Kind) bool {
 }
 
 // Leader returns the name of the leader, or "" if none is known. If the node that was asked hears no leader, it is the member that says that
-// it leads and is ready.
+// it leads and is ready. A member that itself knows no leader does not lead: a node that receives a snapshot does not learn that the sender has
+// stepped down.
 func Leader(status *adminv1.StatusResponse) string {
 	leader, term := status.GetLeader(), status.GetTerm()
+	if slices.ContainsFunc(status.GetNodes(), func(n *adminv1.NodeStatus) bool { return n.GetName() == leader && hasReason(n, notready.NoLeader) }) {
+		leader = ""
+	}
+	known := leader != ""
 	for _, n := range status.GetNodes() {
-		if status.GetLeader() == "" && n.GetState() == "leader" && n.GetReady() && n.GetTerm() >= term {
+		if !known && n.GetState() == "leader" && n.GetReady() && n.GetTerm() >= term {
 			leader, term = n.GetName(), n.GetTerm()
 		}
 	}
@@ -90,7 +95,7 @@ func noQuorum(o *adminv1.Overview) []*Finding {
 	if Leader(o.GetStatus()) != "" || o.GetStatus().GetFounding() != nil {
 		return nil
 	}
-	var silent []string
+	var silent, receiving []string
 	voters, stuck := 0, true
 	for _, n := range o.GetStatus().GetNodes() {
 		if !n.GetVoter() {
@@ -98,6 +103,8 @@ func noQuorum(o *adminv1.Overview) []*Finding {
 		}
 		if voters++; n.GetState() == stateUnreachable {
 			silent = append(silent, n.GetName())
+		} else if hasReason(n, notready.Receiving) {
+			receiving = append(receiving, n.GetName()+" cannot vote while it loads a snapshot: "+snapshotProgress(n))
 		} else { // an election takes a few seconds, in which nodes stay ready
 			stuck = stuck && hasReason(n, notready.Isolated, notready.NoLeader, notready.Disk) && !isStarting(o, n)
 		}
@@ -116,9 +123,12 @@ func noQuorum(o *adminv1.Overview) []*Finding {
 			f.Evidence += ". That is what " + o.GetNode() + " sees: the others may run, and have a leader"
 		}
 	}
+	f.Evidence = strings.Join(append([]string{f.GetEvidence()}, receiving...), ". ")
 	if len(nodeRevoked(o)) > 0 {
 		f.Evidence += ". Certificates of nodes are revoked"
 		f.Cure = "Give the revoked nodes new certificates, and start the other voters. See A key is lost in docs/security.md."
+	} else if 2*len(silent) < voters && 2*(len(silent)+len(receiving)) >= voters {
+		f.Cure = cureSnapshot + " The nodes elect a leader when the snapshot is loaded, or sooner if you start a missing voter."
 	} else if 2*len(silent) < voters && slices.ContainsFunc(o.GetFacts(), hasSlowSyncs) {
 		f.Evidence += ". That is a majority, but disks are slow"
 		f.Cure = cureSlowDisk
@@ -173,7 +183,7 @@ func describeWaitingChanges(o *adminv1.Overview) (evidence string) {
 
 func notFounded(o *adminv1.Overview) []*Finding {
 	f := o.GetStatus().GetFounding()
-	if f == nil {
+	if f == nil || newReceiver(o) != nil {
 		return nil
 	}
 	var causes []string

@@ -17,6 +17,7 @@ import (
 const (
 	cureDiskStalled = "Look at the disk of the node's data directory, and for a backup that freezes it. The node goes on by itself when the disk does."
 	cureNodeDown    = "Look at the node's own machine, and whether its line loses large packets (MTU). See A node is not ready in docs/troubleshooting.md."
+	cureSnapshot    = "Wait, and stop no node. `leasehold status` shows the progress."
 	cureSlowDisk    = "Find what else keeps the storage busy, or move the data directory to a faster disk."
 )
 
@@ -34,7 +35,7 @@ func nodeRules() []Rule {
 		Cure:   cureDiskStalled, Commands: []string{"journalctl -k"},
 	}, {
 		ID: NodeDown, About: Node, Severity: Warning, Alert: 2 * time.Minute, Find: nodeDown, HiddenBy: []string{NoQuorum, NodeRevoked, DiskStalled},
-		Means:  "A member does not answer, or is not ready. A restart that takes less than a minute does not count. Critical if no node is ready.",
+		Means:  "A member does not answer, or is not ready. A restart that takes less than a minute does not count, unless the node needs a snapshot from the leader. Critical if no node is ready.",
 		Effect: "Its relays must ask the other nodes. If a majority of the voters fails, new leases and complete answers stop.",
 		Cure:   cureNodeDown, Commands: []string{"systemctl status leasehold", "leasehold doctor"},
 	}, {
@@ -103,6 +104,10 @@ func diskStalled(o *adminv1.Overview) (out []*Finding) {
 
 func nodeDown(o *adminv1.Overview) (out []*Finding) {
 	nodes := o.GetStatus().GetNodes()
+	anyReady := slices.ContainsFunc(slices.Concat(nodes, o.GetStatus().GetFounding().GetNodes()), (*adminv1.NodeStatus).GetReady)
+	if n := newReceiver(o); n != nil {
+		nodes = []*adminv1.NodeStatus{n}
+	}
 	for _, n := range nodes {
 		why := strings.Join(n.GetReasons(), "; ")
 		f := &Finding{Subject: n.GetName(), Title: n.GetName() + " is not ready", Evidence: why, Cure: cureNodeDown}
@@ -115,10 +120,12 @@ func nodeDown(o *adminv1.Overview) (out []*Finding) {
 		case n.GetState() == stateUnreachable:
 			f.Title, f.Evidence = n.GetName()+" does not answer", n.GetGrpcAddress()+": "+terminal.WithoutAddress(n.GetGrpcAddress(), why)
 			f.Cure, f.Commands = "Look whether it runs. If it does, the network or a firewall cuts it off. "+cureMTU+" On "+n.GetName()+":", []string{"systemctl status leasehold", "leasehold doctor"}
+		case hasReason(n, notready.Receiving):
+			f.Title, f.Evidence, f.Cure = n.GetName()+" is loading a snapshot", snapshotProgress(n), cureSnapshot
 		case isStarting(o, n) && !hasReason(n, notready.Diverged, notready.Removed, notready.Waiting, notready.Isolated):
 			continue
 		case hasReason(n, notready.Restoring):
-			f.Title, f.Cure, f.Commands = n.GetName()+" is loading a snapshot", "Wait, and stop no other node. Watch its progress:", []string{"leasehold status"}
+			f.Title, f.Cure = n.GetName()+" is loading a snapshot", cureSnapshot
 		case hasReason(n, notready.NoLeader) && Leader(o.GetStatus()) != "":
 			f.Title, f.Cure = n.GetName()+" does not hear the leader", fmt.Sprintf("Open its port %s (TCP) to all nodes. %s", port, cureMTU)
 		case hasReason(n, notready.Waiting):
@@ -126,7 +133,7 @@ func nodeDown(o *adminv1.Overview) (out []*Finding) {
 				"If no server of a source can start, stop its agents. The leader then waits only as long as for agents to connect."
 			f.Commands = []string{"leasehold sources"}
 		}
-		if !slices.ContainsFunc(nodes, (*adminv1.NodeStatus).GetReady) {
+		if !anyReady {
 			f.Severity, f.Effect = Critical, "No node is known to be ready, so relays may get no complete answers."
 		}
 		out = append(out, withPartial(f, o, n))

@@ -38,7 +38,7 @@ func describePartial(o *adminv1.Overview, n *adminv1.NodeStatus) (text, cure str
 	switch left := milliseconds(p.GetLeftMs()); {
 	case p == nil && hasReason(n, notready.Partial): // the node gives partial answers, but the overview has no details about them
 		return gives, ""
-	case p == nil && hasReason(n, notready.Stale, notready.Replaying):
+	case p == nil && hasReason(n, notready.Stale, notready.Replaying) && !hasReason(n, notready.Receiving):
 		return none + ", and does not say why", ""
 	case left > 0:
 		until := time.UnixMilli(o.GetTimeMs()).Add(left).UTC().Format("2006-01-02 15:04 UTC")
@@ -60,7 +60,7 @@ func withPartial(f *Finding, o *adminv1.Overview, nodes ...*adminv1.NodeStatus) 
 		if text != "" {
 			f.Evidence = strings.TrimPrefix(f.Evidence+". "+text, ". ")
 		}
-		if cure != "" {
+		if cure != "" && !hasReason(n, notready.Restoring, notready.Receiving) { // only waiting helps such a node, and the finding says so
 			f.Cure += " " + cure
 		}
 	}

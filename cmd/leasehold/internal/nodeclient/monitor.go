@@ -2,7 +2,6 @@ package nodeclient
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -39,13 +38,10 @@ func getOverview(ctx context.Context, call *cli.AdminCall, r *adminv1.GetOvervie
 		if err != nil {
 			return err
 		}
-		if best == nil || o.GetStatus().GetLeader() != "" || scoreOverview(o) > scoreOverview(best) {
+		if best == nil || diagnose.Leader(o.GetStatus()) != "" || scoreOverview(o) > scoreOverview(best) {
 			best = o
 		}
-		stalled := slices.ContainsFunc(o.GetStatus().GetNodes(), func(n *adminv1.NodeStatus) bool {
-			return n.GetName() == o.GetNode() && notready.Has(n.GetReasons(), notready.Disk)
-		})
-		if o.GetStatus().GetLeader() == "" || stalled {
+		if o.GetStatus().GetLeader() == "" || diagnose.HasOldState(o) {
 			return cli.ErrAskBetter
 		}
 		return nil
@@ -78,7 +74,7 @@ func overviewFromStatus(ctx context.Context, admin adminv1.AdminClient) (o *admi
 }
 
 // scoreOverview returns a score that grows with the number of nodes that have answered. One member of a cluster scores more than any number of
-// nodes that still wait to found a cluster.
+// nodes that still wait to found a cluster. Among equals, an overview from an old state scores less.
 func scoreOverview(o *adminv1.Overview) int {
 	n := min(len(o.GetStatus().GetFounding().GetNodes()), 9)
 	for _, node := range o.GetStatus().GetNodes() {
@@ -86,5 +82,8 @@ func scoreOverview(o *adminv1.Overview) int {
 			n += 10
 		}
 	}
-	return n
+	if diagnose.HasOldState(o) {
+		return 2 * n
+	}
+	return 2*n + 1
 }

@@ -318,7 +318,7 @@ spec:
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"node-down\"})"
           for: 120s
           annotations:
-            summary: "{{ $labels.subject }}: A member does not answer, or is not ready. A restart that takes less than a minute does not count. Critical if no node is ready."
+            summary: "{{ $labels.subject }}: A member does not answer, or is not ready. A restart that takes less than a minute does not count, unless the node needs a snapshot from the leader. Critical if no node is ready."
             description: "Its relays must ask the other nodes. If a majority of the voters fails, new leases and complete answers stop. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#node-down."
         - alert: LeaseholdPeerBlocked
           expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"peer-blocked\"})"

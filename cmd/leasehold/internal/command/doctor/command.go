@@ -116,6 +116,11 @@ func (e *examination) addClusterFindings() {
 		e.addNotChecked(diagnose.Cluster, "relays, disks and certificates", "this machine has only an agent's certificate")
 		return
 	}
+	if diagnose.HasOldState(o) {
+		e.add(diagnose.NotChecked, &diagnose.Finding{Subject: diagnose.Cluster, Title: "Not checked: sources and relays",
+			Evidence: "the leases of " + o.GetNode() + " are not up to date", Cure: "Ask another node, with --cluster HOST."})
+		return
+	}
 	e.checked = append(e.checked, binding.FormatCount(len(o.GetSources().GetSources()), "source", "sources"), theRelays)
 	if r := o.GetRelays().GetRenewals(); r.GetWatched() > 0 {
 		e.checked = append(e.checked, diagnose.WatchedRenewals(r))

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/membership"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/policydoc"
+	"github.com/leasehold/leasehold/internal/notready"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -31,7 +32,7 @@ func (m *Monitor) gather(ctx context.Context) *adminv1.Overview {
 	defer cancel()
 	var all sync.WaitGroup
 	all.Go(func() { o.Status, _ = m.deps.Admin.Status(asking, &adminv1.StatusRequest{}) }) // the status itself names the members that fail
-	if m.deps.Node.DiskStalled() == nil {                                                  // otherwise this node's state is old, and would blame agents that work
+	if !notready.Has(m.deps.Node.Reasons(), notready.Disk, notready.Receiving) {           // otherwise this node's state is old, and would blame agents that work
 		all.Go(func() {
 			o.Sources = m.deps.Admin.KnownSources(asking)
 			m.deps.NoteSources(o.GetSources())
