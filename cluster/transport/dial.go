@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strings"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -19,11 +17,7 @@ import (
 // Dial connects to a server, given as id@host:port, and sends the preamble, which names the cluster and the target server. The time
 // limit for both steps together is the argument timeout, but at most 3 seconds. After HangUp, Dial fails immediately.
 func (l *Layer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	c, err := l.connect(context.Background(), to, timeout, magicRaft)
-	if d, ok := c.(*dialed); ok && strings.HasSuffix(string(to), forSnapshot) {
-		return newLeavingSnapshot(d, d.acknowledged, l.begin), nil
-	}
-	return c, err
+	return l.connect(context.Background(), to, timeout, magicRaft)
 }
 
 // UseNames makes the layer resolve host names through a cache. Call it before the first Dial.
@@ -50,6 +44,9 @@ func (l *Layer) dial(ctx context.Context, id, addr, magic string) (net.Conn, err
 	socket, err := cmp.Or(l.names, new(dnscache.Cache)).Dial(ctx, d, addr)
 	if err != nil {
 		return nil, err
+	}
+	if magic == magicRaft {
+		socket = newPatientSocket(socket)
 	}
 	conn := socket
 	if l.tls != nil {
@@ -105,16 +102,6 @@ type dialed struct {
 	net.Conn          // with TLS or in clear text
 	socket   net.Conn // the underlying TCP connection
 	layer    *Layer
-}
-
-// acknowledged returns how many octets the peer's host has acknowledged, or 0 if that is not known.
-func (d *dialed) acknowledged() (octets uint64) {
-	if socket, ok := d.socket.(syscall.Conn); ok {
-		if raw, err := socket.SyscallConn(); err == nil {
-			_ = raw.Control(func(fd uintptr) { octets = acknowledgedOctets(fd) }) // it fails only if the socket is closed
-		}
-	}
-	return octets
 }
 
 // Close closes a Raft connection that this node opened.

@@ -10,11 +10,12 @@ func setUserTimeout(fd uintptr, d time.Duration) error {
 	return unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds()))
 }
 
-// acknowledgedOctets returns how many octets the peer's host has acknowledged on a TCP socket, or 0 if that is not known.
-func acknowledgedOctets(fd uintptr) uint64 {
+// idleTime returns how long the outgoing data of a TCP socket has made no progress. Progress needs both sent data and an acknowledgement: a cut
+// line still causes retransmissions, and a frozen peer's host still acknowledges probes.
+func idleTime(fd uintptr) (d time.Duration, known bool) {
 	info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
 	if err != nil {
-		return 0
+		return 0, false
 	}
-	return info.Bytes_acked
+	return time.Duration(max(info.Last_data_sent, info.Last_ack_recv)) * time.Millisecond, true
 }

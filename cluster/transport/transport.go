@@ -16,8 +16,8 @@ import (
 
 // Limits of the transport.
 const (
-	timeout          = 10 * time.Second // for one message to be written and answered
-	timeoutScale     = 1 << 20          // to install a snapshot, the receiver gets one timeout for each MiB, at least one: see leavingSnapshot
+	timeout          = 10 * time.Second // for the answer to a message, from its last progress: see patientSocket
+	timeoutScale     = 1 << 20          // to install a snapshot, the receiver gets one timeout for each MiB, at least one
 	maxPool          = 3                // idle connections kept per peer
 	maxRPCsInFlight  = 2                // deeper pipelines only add latency (hashicorp/raft#541)
 	handshakeTimeout = 5 * time.Second
@@ -159,7 +159,7 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, r
 		return nil
 	}
 	whole := &countingReader{Reader: data}
-	err := t.NetworkTransport.InstallSnapshot(id, target(id, addr)+forSnapshot, req, resp, whole)
+	err := t.NetworkTransport.InstallSnapshot(id, target(id, addr), req, resp, whole)
 	if whole.n >= req.Size {
 		t.loops.snapshot(id, req.LastLogIndex, req.Size)
 	}
