@@ -4,8 +4,10 @@ package feedtest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"testing"
 	"time"
 
@@ -28,6 +30,7 @@ func TestPair(t *testing.T) {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			p := newPair(t, mode, time.Hour)
+			p.seenTogether()
 			n := leases(t, slowtest.Size(100, 200)) / 2
 			old := p.some(n)
 			Do(t, old, (*Client).Acquire)
@@ -99,6 +102,20 @@ func (p *pair) together() {
 	for i := range p.keas {
 		p.state(i, p.mode)
 	}
+}
+
+// seenTogether waits until both agents have seen that the servers serve together. Until then the cluster assumes a split, and in a split a decline
+// may come from another client: it would not end the lease.
+func (p *pair) seenTogether() {
+	p.Helper()
+	Until(p.T, "both agents report the state "+p.mode, func(ctx context.Context) error {
+		text, err := p.cluster.command(ctx, p.cluster.Nodes[0], "sources", "--json", "--cluster", p.cluster.GRPC())
+		if err == nil && len(regexp.MustCompile(`"pair_state": ?"`+p.mode).FindAll(text, -1)) != len(p.agents) {
+			err = errors.New(string(text))
+		}
+		return err
+	})
+	p.nextSecond() // leases have whole seconds, and must be newer than that
 }
 
 // same waits until the cluster has what each of the servers has.
