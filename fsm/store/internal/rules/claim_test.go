@@ -388,3 +388,28 @@ func TestCopyCountsInItsLastSecond(t *testing.T) {
 		}
 	}
 }
+
+// The partner of a dhcpd dates its copy a second earlier, with the same end. The pair is cut, and the client renews and releases at the first server.
+// The address is not free while the partner holds its copy, also in the copy's last second.
+func TestCopyOfADhcpdKeepsItsLastSecond(t *testing.T) {
+	s, a, b := storetest.NewDriver(), storetest.Run("a", 1), storetest.Run("b", 2)
+	grant := func(at binding.Time, valid uint32) binding.Change {
+		c := storetest.Host4(storetest.PairAddress, 1, at)
+		c.Binding.Valid = valid
+		return c
+	}
+	s.State("x", a, storetest.PairPool())
+	s.State("x", b, storetest.PairPool())
+	s.LookAfter(2000, "a", "b")
+	s.Send("x", a.Epoch, grant(s.Now, 60))
+	s.Send("x", b.Epoch, grant(s.Now-1000, 61))
+	s.LookAfter(10_000, "a", "b")
+	renewal := grant(s.Now, 60)
+	s.Send("x", a.Epoch, renewal)
+	s.LookAfter(2000, "a", "b")
+	s.Send("x", a.Epoch, s.EndOf(renewal, binding.Released))
+	s.LookAfter(47_500, "a", "b")
+	s.WantFree(t, "half a second before the copy runs out", false, proof.Updated, "a", "b")
+	s.LookAfter(1000, "a", "b")
+	s.WantFree(t, "after it has run out", true, proof.Updated, "a", "b")
+}
