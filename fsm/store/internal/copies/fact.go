@@ -43,7 +43,7 @@ type Server struct {
 	AloneFrom, AloneTo Time // the last period in which this server had no contact with its partner
 
 	WentBack   Time   // the start of the last resync that showed that the server has lost data or has returned to older data
-	WentBackTo uint32 // the Origin.Memory of that resync
+	WentBackTo uint32 // the Origin.Memory of that resync; 0 if the loss did not change the Memory, as when a lease table is emptied
 }
 
 // counts reports whether the server has an agent and is not in maintenance.

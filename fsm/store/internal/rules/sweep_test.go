@@ -203,6 +203,31 @@ func TestUnseenReleaseReturnsOnlyAfterALaterLoss(t *testing.T) {
 	}
 }
 
+// A lease table is emptied while the agent is down, which does not change its Memory. The first client may still use its lease.
+func TestUnseenEndIsTakenBackAfterAWipe(t *testing.T) {
+	s, a := storetest.NewDriver(), storetest.Run("a", 1)
+	look := func() {
+		s.Now += 1000
+		s.Complete(storetest.Context(s.Store).Index+1, s.Now, []proof.Record{{Source: 1, Agent: "a", Complete: s.Now, Partner: proof.Shared, Database: 7, Runs: true}})
+		s.Settle()
+	}
+	var leases []binding.Change
+	for client := range 30 {
+		leases = append(leases, storetest.Grant6(1+client, s.Now))
+	}
+	s.State6("x", a, leases...)
+	look()
+
+	second := storetest.Grant6(99, s.Now)
+	second.Binding.Prefix = leases[0].Binding.Prefix
+	a.Epoch++
+	s.State6("x", a, second)
+	look()
+	s.Send("x", a.Epoch, s.EndOf(second, binding.Released))
+	look()
+	s.WantLeases(t, "after the second client has left", 30)
+}
+
 // At its start, Kea's agent sends the lease file with one Memory, and then Kea's list with another. An operator overwrites a lease before the list has
 // reached it. That looks like a loss, so the overwritten lease returns when the new client leaves.
 func TestLeaseOverwrittenDuringTheFirstList(t *testing.T) {

@@ -60,7 +60,7 @@ type Agent struct {
 	// The following fields are used from format level 15 on.
 	apartUntil     binding.Time // the time of the last look at which the server had no contact with its partner
 	wentBackAt     binding.Time // the start of the last resync that found the server's data reset to an older state: see noteWentBack
-	wentBackTo     uint32       // the Memory of that resync
+	wentBackTo     uint32       // see copies.Server.WentBackTo
 	hasKept        bool         // whether the open resync has listed a client that the server had before
 	hasListedOlder bool         // whether the open resync has listed older data than the server had before
 }

@@ -266,13 +266,14 @@ func (s *Set) judgeResync(src *Source, st *resync, end ResyncEnd) {
 		src.forgets = append(slices.Clone(src.forgets[max(0, len(src.forgets)-2*record.MaxAgents):]), pendingForget{at: st.began - 1})
 	}
 	src.reviewLoss()
-	if src.wasWiped(st) || end.Lost && st.Memory != 0 {
+	memoryHidesLoss := src.wasWiped(st) || end.Lost && st.Memory != 0
+	if memoryHidesLoss {
 		src.separateMemory(st)
 	}
 	judged := src.judgedUpTo(st.Agent)
 	s.setSweepRules(src, st, end.Now)
 	if s.Level.Facts {
-		s.noteWentBack(src, st, end)
+		s.noteWentBack(src, st, end, memoryHidesLoss)
 	}
 	awaitsPartner := ipv4 && src.mayHaveLeftTogether(st)
 	switch {

@@ -174,7 +174,7 @@ func (by *Reporter) NoteSigns(agent string, signs copies.Signs) {
 
 // noteWentBack decides, at the end of the resync st, whether the server's data went back to an older state. If the data did not go back, a lease that
 // disappeared while the agent was not running was most likely released. Call noteWentBack after setSweepRules.
-func (s *Set) noteWentBack(src *Source, st *resync, end ResyncEnd) {
+func (s *Set) noteWentBack(src *Source, st *resync, end ResyncEnd, memoryHidesLoss bool) {
 	if src.Proof.agent(st.Agent) == nil {
 		return
 	}
@@ -183,7 +183,9 @@ func (s *Set) noteWentBack(src *Source, st *resync, end ResyncEnd) {
 	wasSeenToLose := slices.ContainsFunc(src.resyncs, func(x resync) bool {
 		return x.Epoch == st.Epoch && x.lost && x.began >= a.wentBackAt && src.LeasesByGeneration[x.gen] > 0
 	})
-	if a.hasListedOlder || !a.hasKept || end.Lost || isYoung || wasSeenToLose {
+	if memoryHidesLoss {
+		a.wentBackAt, a.wentBackTo = st.began, 0
+	} else if a.hasListedOlder || !a.hasKept || end.Lost || isYoung || wasSeenToLose {
 		a.wentBackAt, a.wentBackTo = st.began, st.memory()
 	}
 	a.hasKept, a.hasListedOlder = false, false
