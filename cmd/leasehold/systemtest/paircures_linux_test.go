@@ -1,6 +1,7 @@
 package systemtest
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/netip"
@@ -81,6 +82,8 @@ func TestCuresOfAPair(t *testing.T) {
 			p.awaitWarning(diagnose.PairNotServing, "confirms none")
 			stop()
 			p.b.host.Run("nft", "flush ruleset")
+			p.awaitWarning("pair-differs", "server2 lacks") // the updates that were lost
+			p.call(p.b, "ha-sync", `"server-name": "server1"`)
 		}},
 		"Kea is cut apart":   {"kea6pair", waits, (*curedPair).cutAndRepair},
 		"dhcpd is cut apart": {"dhcpdpair", nil, (*curedPair).cutAndRepair},
@@ -129,7 +132,7 @@ func (p *curedPair) call(v *proofServer, command, arguments string) {
 	errtest.Must(p.t, err)
 }
 
-// awaitWarning waits until the finding about the pair has the id and the texts, and returns its cure. The empty id stands for none.
+// awaitWarning waits until the finding with the id has the texts, and returns its cure. With the empty id, it waits until the pair has no finding.
 func (p *curedPair) awaitWarning(id string, texts ...string) (cure string) {
 	pace := time.Tick(2 * time.Second)
 	p.await(p.site, "doctor reports ["+id+"]", func() (netip.Addr, bool) {
@@ -137,7 +140,7 @@ func (p *curedPair) awaitWarning(id string, texts ...string) (cure string) {
 		out, _ := p.relay.TryRun(clitest.Binary(p.t), "doctor", "--json", p.clusterFlag()) // its status says how bad the findings are
 		var found diagnose.Object
 		for line := range strings.Lines(out) {
-			if strings.Contains(line, `"id":"pair-`) {
+			if strings.Contains(line, `"id":"`+cmp.Or(id, "pair-")) {
 				errtest.Must(p.t, json.Unmarshal([]byte(line), &found))
 			}
 		}
