@@ -206,8 +206,10 @@ func (r *Derived) expandClaims(first int) {
 		} else {
 			x.Stamp, x.At = x.Stamp+uint32(later), x.At+binding.Time(later)*1000
 			x.LastTransaction = x.At
-			// The partner of a dhcpd dates its copy a second earlier, with a lifetime that is a second longer. Any older IPv4 copy may be such a one.
-			if later < 0 && at.isIPv4() && x.Valid != binding.Infinity {
+			// The partner of a dhcpd dates its copy a second earlier, with a lifetime that is a second longer. After a renewal at the other
+			// server, any older IPv4 copy may be such a copy.
+			mayBeDatedEarly := later == -1 || (later < 0 && at.isIPv4())
+			if mayBeDatedEarly && x.Valid != binding.Infinity {
 				x.Valid++
 			}
 		}
