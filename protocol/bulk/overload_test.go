@@ -128,6 +128,24 @@ func (o *overloaded) recover() {
 	o.replace("b")
 }
 
+// passTimeUntil makes time entries, as a leader does, until wait returns. Without them the base time would stand still after the last change, and
+// a slow requestor would take that for a clock that was set back.
+func (o *overloaded) passTimeUntil(wait func()) {
+	done := make(chan struct{})
+	go func() {
+		wait()
+		close(done)
+	}()
+	for tick := time.Tick(time.Second); ; {
+		select {
+		case <-tick:
+			o.pass(0)
+		case <-done:
+			return
+		}
+	}
+}
+
 // held is a row of a table by address: the client, and the end of its lease in seconds since 2000.
 type held struct {
 	duid  string
@@ -198,7 +216,7 @@ func overload(t *testing.T, seed uint64) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	var watching sync.WaitGroup
-	defer watching.Wait()
+	defer o.passTimeUntil(watching.Wait)
 	for n := range 6 {
 		relay := n%3 - 1
 		watching.Go(func() {
