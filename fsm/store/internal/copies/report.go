@@ -240,12 +240,8 @@ func (x *Fact) EndReplaced(now Time) {
 // TakeBack clears the end and the Unseen mark of x, if a later resync has shown that the server has lost data. Leave had assumed that the client gave up
 // the lease between two sessions of the agent, but the server may simply have lost the lease.
 func (x *Fact) TakeBack() {
-	s := x.Server
-	isOfFormerData := x.Began <= s.WentBack && x.Memory != s.WentBackTo
-	if s.WentBackTo == 0 {
-		isOfFormerData = x.Began < s.WentBack
-	}
-	if x.Unseen && x.End <= Overwritten && x.At < s.WentBack && isOfFormerData {
+	isOfFormerData := max(x.At, x.Began) < x.Server.WentBack && x.Memory != x.Server.WentBackTo
+	if x.Unseen && x.End <= Overwritten && isOfFormerData {
 		x.End, x.Unseen, x.Settled = NoEnd, false, false
 	}
 }

@@ -34,7 +34,7 @@ func deliverLate(log []event, next func() int) []event {
 func (l *lines) carry(e event, isLate bool) {
 	c := e.call
 	if c == nil || !c.isOfAgent() {
-		l.arrived = append(l.arrived, e)
+		l.arrive(e)
 		return
 	}
 	mustWait := c.isHeld || isLate
@@ -48,6 +48,18 @@ func (l *lines) carry(e event, isLate bool) {
 }
 
 func (l *lines) passOldest(server int, now binding.Time) {
-	l.arrived = append(l.arrived, event{now: now, call: l.waiting[server][0]})
+	l.arrive(event{now: now, call: l.waiting[server][0]})
 	l.waiting[server] = l.waiting[server][1:]
+}
+
+// arrive delivers one event. A resync begins a millisecond after the event before it: a real agent cannot end one session and begin another in no time.
+func (l *lines) arrive(e event) {
+	if len(l.arrived) > 0 {
+		earliest := l.arrived[len(l.arrived)-1].now
+		if e.call != nil && e.call.verb == beginResync {
+			earliest++
+		}
+		e.now = max(e.now, earliest)
+	}
+	l.arrived = append(l.arrived, e)
 }
