@@ -111,6 +111,7 @@ func (l *Log) Records(brief bool) (out []Record) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	out = slices.Grow(out, len(l.running))
 	for p := range l.running {
 		out = append(out, Record{From: p.from, Outcomes: []Outcome{p.outcome()}})
 	}
