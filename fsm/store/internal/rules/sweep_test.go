@@ -221,11 +221,22 @@ func TestUnseenEndIsTakenBackAfterAWipe(t *testing.T) {
 	second := storetest.Grant6(99, s.Now)
 	second.Binding.Prefix = leases[0].Binding.Prefix
 	a.Epoch++
-	s.State6("x", a, second)
+	listed, other := storetest.Grant6(40, s.Now-500), storetest.Grant6(41, s.Now-500)
+	s.State6("x", a, second, listed, other)
 	look()
 	s.Send("x", a.Epoch, s.EndOf(second, binding.Released))
 	look()
-	s.WantLeases(t, "after the second client has left", 30)
+	s.WantLeases(t, "after the second client has left", 32)
+
+	// The wipe says nothing about a lease that the server has listed afterwards, although its transaction is older than that resync.
+	third := storetest.Grant6(100, s.Now)
+	third.Binding.Prefix = listed.Binding.Prefix
+	a.Epoch++
+	s.State6("x", a, third, other)
+	look()
+	s.Send("x", a.Epoch, s.EndOf(third, binding.Released))
+	look()
+	s.WantLeases(t, "after the third client has left", 31)
 }
 
 // At its start, Kea's agent sends the lease file with one Memory, and then Kea's list with another. An operator overwrites a lease before the list has
