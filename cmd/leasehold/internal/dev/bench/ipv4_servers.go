@@ -61,7 +61,7 @@ func (s *otherServer) stop() {
 
 // await waits until the server answers. If the server ends or does not answer in time, await stops it and returns an error.
 func (s *otherServer) await(ctx context.Context, answers func() bool) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute) // on a slow machine, two agents need minutes for two million leases
 	defer cancel()
 	for !answers() {
 		select {
