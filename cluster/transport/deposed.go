@@ -19,11 +19,16 @@ var ErrDeposed = errors.New("the sender no longer leads: it knows of a later ter
 // send entries, heartbeats or snapshots of an earlier term. The callback must be safe for concurrent use.
 func (t *Transport) KnowTerm(current func() uint64) { t.current.Store(&current) }
 
-// deposed reports whether this node's current term is later than term.
-func (t *Transport) deposed(term uint64) bool {
-	current := t.current.Load()
-	return current != nil && (*current)() > term
+// currentTerm returns this node's current Raft term, or 0 if it is not known yet.
+func (t *Transport) currentTerm() uint64 {
+	if current := t.current.Load(); current != nil {
+		return (*current)()
+	}
+	return 0
 }
+
+// deposed reports whether this node's current term is later than term.
+func (t *Transport) deposed(term uint64) bool { return t.currentTerm() > term }
 
 // fromDeposed reports whether a message refers to log entries of a later term than the sender's own term. The sender is then a deposed leader that has
 // already received entries from a later leader. Accepting such a message would damage the log.

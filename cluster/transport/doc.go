@@ -8,6 +8,7 @@
 //     same index (hashicorp/raft#695, also open in v1.8.0).
 //   - Raft learns of commits no faster than the state machine applies them. Otherwise Raft's main loop would block on the state
 //     machine, and answer no heartbeats meanwhile.
+//   - A node refuses a pre-vote for a term that it has already begun, so that votes do not split on slow disks.
 //   - A leader without new entries does not repeat its commit index every 10 ms to a follower that already has the index.
 //   - Each connection must begin, within seconds, with a preamble that names the cluster and the id of the target server. So
 //     neither random data nor a node of another cluster reaches Raft, which reads without a timeout. A node that returns with an

@@ -43,6 +43,8 @@ type paced struct {
 	layer    *Layer
 	inbox    chan raft.RPC
 	arriving *atomic.Pointer[arrivingSnapshot]
+	term     func() uint64 // returns this node's current term
+	preVotes latePreVotes
 	known    uint64   // commit index of the last empty message that reported the leader's whole log as committed; only receive uses this field
 	pulses   sync.Map // maps each raft.ServerID to the channel that the method pulse returns
 }
@@ -50,7 +52,7 @@ type paced struct {
 // Pace returns the transport that the caller must give to Raft. This transport uses the callbacks in Pacing to slow Raft down while the
 // state machine is behind. The argument link is t itself, or a wrapper around t.
 func (t *Transport) Pace(link raft.Transport, pacing Pacing) raft.Transport {
-	p := &paced{Transport: link, WithPreVote: t, WithClose: t, Pacing: pacing, layer: t.layer, inbox: t.inbox, arriving: &t.arriving}
+	p := &paced{Transport: link, WithPreVote: t, WithClose: t, Pacing: pacing, layer: t.layer, inbox: t.inbox, arriving: &t.arriving, term: t.currentTerm}
 	if l, ok := link.(raft.WithPreVote); ok {
 		p.WithPreVote = l
 	}
@@ -122,6 +124,12 @@ func (p *paced) admit(rpc *raft.RPC) bool {
 			}
 			p.known = index
 		}
+	case *raft.RequestPreVoteRequest:
+		*rpc = p.layer.beforeAnswer(*rpc, func(answer raft.RPCResponse) {
+			if resp, ok := answer.Response.(*raft.RequestPreVoteResponse); ok {
+				p.preVotes.review(req, resp, p.term())
+			}
+		})
 	case *raft.InstallSnapshotRequest:
 		snapshot := *rpc
 		p.layer.begin(func() { p.passSnapshot(snapshot, req.Size) })
