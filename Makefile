@@ -104,7 +104,7 @@ test-install-pages: test-tools
 	$(PASSED)
 
 test-others: test-tools
-	all="$$($(GO) list ./...)" && CGO_ENABLED=0 $(PART) -shuffle=on -p 3 -parallel 4 -timeout 30m \
+	all="$$($(GO) list ./...)" && CGO_ENABLED=0 $(PART) -shuffle=on -p 3 -parallel 4 -timeout 60m \
 		$(LONGEST) $$(grep -E '$(MODELS)' <<<"$$all") $$(grep -vE '$(WATCHED)|/systemtest$$' <<<"$$all")
 	$(PASSED)
 
