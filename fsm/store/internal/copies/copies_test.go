@@ -44,6 +44,7 @@ func (p *pair) Named(_ uint16, agent []byte) *copies.Server {
 // play applies steps that are ten seconds apart, and returns the last answer. After each step, both agents check their servers. Examples of steps:
 //
 //	A+1P    server A has a lease of client 1 at port P
+//	A<1P    the same, but the clock of A is a day behind
 //	A-1     A reports that client 1 has released its lease
 //	Ax1     A reports that it has deleted the lease of client 1
 //	A!      A reports a decline that names no client
@@ -83,6 +84,9 @@ func (p *pair) report(by copies.Reporter, verb byte, lease string) {
 		by.IsListing, by.Memory = true, 2
 	}
 	x.Valid, x.LastTransaction, x.Stamp, x.Port, x.HasPort = 3600, p.granted[lease], uint32(p.granted[lease]/1000), []byte(lease[1:]), true
+	if verb == '<' {
+		x.LastTransaction, x.Stamp = p.now, uint32(p.now/1000)-86_400
+	}
 	p.facts.NoteLease(&by, &x, p.ipv4, p.now)
 }
 
@@ -241,4 +245,14 @@ func FuzzRead(f *testing.F) {
 			t.Errorf("%d octets are kept", len(again))
 		}
 	})
+}
+
+// A has granted a lease with a clock that was behind. The pair then overwrites it with the older copy of B, which has the later stamp.
+func TestOlderCopyDoesNotReplaceALease(t *testing.T) {
+	for _, steps := range []string{"B+1P apart A<1P healed A+1P", "B+1P apart A<1Q healed A+1P", "B+1P apart A<2P healed A+1P"} {
+		p := newPair(false)
+		if a := p.play(steps); a.Version.Stamp == uint32(p.granted["1P"]/1000) || a.Port != a.Version {
+			t.Errorf("%s: the answer is the older copy: %s", steps, p.describe(a))
+		}
+	}
 }

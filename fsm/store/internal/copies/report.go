@@ -93,8 +93,11 @@ func (by *Reporter) date(r, latest *Fact, now Time) Time {
 
 // isLater reports whether the reported lease r is later than the latest lease of its server. If it is not, the server has returned to older data, or the
 // report is a repetition. The parameter "same" is the result of Facts.find. The parameters "held" and "latest" are the results of Facts.own.
-func (by *Reporter) isLater(r, same, held, latest *Fact, ipv4 bool) bool {
+func (all Facts) isLater(by *Reporter, r, same, held, latest *Fact, ipv4 bool) bool {
 	renewsHeld := held != nil && held.IsOfClient(r) && held.isAtPortOf(r)
+	isPartnersCopy := func(y *Fact) bool {
+		return y.Server != by.Server && y.Server.Source == by.Server.Source && y.IsOfClient(r) && r.IsCopyOf(y)
+	}
 	switch {
 	case latest == nil:
 		return true
@@ -104,10 +107,12 @@ func (by *Reporter) isLater(r, same, held, latest *Fact, ipv4 bool) bool {
 		return true
 	case same != nil && same.Stamp == r.Stamp:
 		return same == latest && !by.IsListing
-	case !by.IsListing && same != nil && same.Held && r.stampAfter(same) > 0:
-		return true // the client has just renewed, whatever the clocks say
 	case latest.End == NoEnd && r.IsOfClient(latest) && r.IsCopyOf(latest):
 		return true
+	case r.At < latest.At-rounding && all.has(isPartnersCopy):
+		return false // a pair keeps the lease with the later stamp, so it goes back if a clock that was behind has stamped the latest lease
+	case !by.IsListing && same != nil && same.Held && r.stampAfter(same) > 0:
+		return true // the client has just renewed, whatever the clocks say
 	}
 	return r.stampAfter(latest) >= 0 || r.At > latest.At
 }
@@ -118,8 +123,9 @@ func (all *Facts) NoteLease(by *Reporter, r *Fact, ipv4 bool, now Time) (signs S
 	held, latest := all.own(by.Server)
 	r.Server, r.At = by.Server, by.date(r, latest, now)
 	same := all.find(by.Server, r)
-	isLater := by.isLater(r, same, held, latest, ipv4)
+	isLater := all.isLater(by, r, same, held, latest, ipv4)
 	isKnown := same != nil && same.Stamp == r.Stamp
+	renewsOlderCopy := same != nil && same != latest && r.stampAfter(same) > 0
 	signs = Signs{
 		Kept:   held != nil && held.IsOfClient(r),
 		Older:  !isLater && r.stampAfter(latest) < 0,
@@ -138,7 +144,7 @@ func (all *Facts) NoteLease(by *Reporter, r *Fact, ipv4 bool, now Time) (signs S
 	switch {
 	case isKnown:
 		same.repeat(by, r, isLater, now)
-	case same != nil && (isLater || r.stampAfter(same) > 0):
+	case same != nil && (isLater || renewsOlderCopy):
 		same.renew(by, r, isLater)
 	default:
 		if same != nil {
