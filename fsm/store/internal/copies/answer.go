@@ -150,9 +150,8 @@ func (all Facts) isPassed(x *Fact) bool {
 		if !y.Passed || !y.HasLease() || !y.IsOfClient(x) {
 			return false
 		}
-		mayBeSamePort := !x.HasPort || !y.HasPort || x.isAtPortOf(y)
 		isNoNewer := x.IsCopyOf(y) || (x.stampAfter(y) < 0 && x.At <= y.At)
-		return mayBeSamePort && (isNoNewer || all.hasMovedWithin(y.Server, x))
+		return x.mayBeAtPortOf(y) && (isNoNewer || all.hasMovedWithin(y.Server, x))
 	})
 }
 

@@ -249,7 +249,7 @@ func FuzzRead(f *testing.F) {
 
 // A has granted a lease with a clock that was behind. The pair then overwrites it with the older copy of B, which has the later stamp.
 func TestOlderCopyDoesNotReplaceALease(t *testing.T) {
-	for _, steps := range []string{"B+1P apart A<1P healed A+1P", "B+1P apart A<1Q healed A+1P", "B+1P apart A<2P healed A+1P"} {
+	for _, steps := range []string{"apart B+1P A<1P healed A+1P", "apart A<1P B+1P A<1Q healed A+1P", "apart B+1P A<1P A-1 A<2P healed A+1P"} {
 		p := newPair(false)
 		if a := p.play(steps); a.Version.Stamp == uint32(p.granted["1P"]/1000) || a.Port != a.Version {
 			t.Errorf("%s: the answer is the older copy: %s", steps, p.describe(a))

@@ -159,6 +159,9 @@ func (x *Fact) isLacking() bool { return !x.Held && x.End == NoEnd }
 
 func (x *Fact) isAtPortOf(y *Fact) bool { return x.HasPort == y.HasPort && bytes.Equal(x.Port, y.Port) }
 
+// mayBeAtPortOf is like isAtPortOf, but an unknown port matches any other.
+func (x *Fact) mayBeAtPortOf(y *Fact) bool { return !x.HasPort || !y.HasPort || x.isAtPortOf(y) }
+
 // IsCopyOf reports whether two leases of one client come from the same transaction. That is the case if their stamps are equal. The stamp of a lease
 // without a port may also be one second older: a dhcpd sends no port to its partner, and the partner's copy may be dated one second early.
 func (x *Fact) IsCopyOf(y *Fact) bool {

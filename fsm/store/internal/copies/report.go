@@ -95,9 +95,6 @@ func (by *Reporter) date(r, latest *Fact, now Time) Time {
 // report is a repetition. The parameter "same" is the result of Facts.find. The parameters "held" and "latest" are the results of Facts.own.
 func (all Facts) isLater(by *Reporter, r, same, held, latest *Fact, ipv4 bool) bool {
 	renewsHeld := held != nil && held.IsOfClient(r) && held.isAtPortOf(r)
-	isPartnersCopy := func(y *Fact) bool {
-		return y.Server != by.Server && y.Server.Source == by.Server.Source && y.IsOfClient(r) && r.IsCopyOf(y)
-	}
 	switch {
 	case latest == nil:
 		return true
@@ -107,14 +104,24 @@ func (all Facts) isLater(by *Reporter, r, same, held, latest *Fact, ipv4 bool) b
 		return true
 	case same != nil && same.Stamp == r.Stamp:
 		return same == latest && !by.IsListing
+	case !by.IsListing && r.renewsOlder(same, latest) && same.Held:
+		return true // the client has just renewed, whatever the clocks say
 	case latest.End == NoEnd && r.IsOfClient(latest) && r.IsCopyOf(latest):
 		return true
-	case r.At < latest.At-rounding && all.has(isPartnersCopy):
+	case by.Server.HasPartner && r.At < latest.At-rounding && all.hasHad(r):
 		return false // a pair keeps the lease with the later stamp, so it goes back if a clock that was behind has stamped the latest lease
-	case !by.IsListing && same != nil && same.Held && r.stampAfter(same) > 0:
-		return true // the client has just renewed, whatever the clocks say
 	}
 	return r.stampAfter(latest) >= 0 || r.At > latest.At
+}
+
+// renewsOlder reports whether x has a later stamp than the fact "same", and that fact is older than the server's latest lease.
+func (x *Fact) renewsOlder(same, latest *Fact) bool {
+	return same != nil && same != latest && x.stampAfter(same) > 0
+}
+
+// hasHad reports whether the server of r has reported that client before, and not only at other ports.
+func (all Facts) hasHad(r *Fact) bool {
+	return all.has(func(x *Fact) bool { return x.Server == r.Server && x.IsOfClient(r) && x.mayBeAtPortOf(r) })
 }
 
 // NoteLease records that the reporter's server has the lease r. The lease becomes that server's present copy (Fact.Held). The caller must set r.Stamp
@@ -125,7 +132,6 @@ func (all *Facts) NoteLease(by *Reporter, r *Fact, ipv4 bool, now Time) (signs S
 	same := all.find(by.Server, r)
 	isLater := all.isLater(by, r, same, held, latest, ipv4)
 	isKnown := same != nil && same.Stamp == r.Stamp
-	renewsOlderCopy := same != nil && same != latest && r.stampAfter(same) > 0
 	signs = Signs{
 		Kept:   held != nil && held.IsOfClient(r),
 		Older:  !isLater && r.stampAfter(latest) < 0,
@@ -144,7 +150,7 @@ func (all *Facts) NoteLease(by *Reporter, r *Fact, ipv4 bool, now Time) (signs S
 	switch {
 	case isKnown:
 		same.repeat(by, r, isLater, now)
-	case same != nil && (isLater || renewsOlderCopy):
+	case same != nil && isLater, r.renewsOlder(same, latest):
 		same.renew(by, r, isLater)
 	default:
 		if same != nil {

@@ -34,16 +34,15 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 		oldAhead    = version{1, 1, 540} // a minute ago, by a clock that is ahead
 	)
 	knownKinds := map[string]int{
-		"a line holds up the client before, whose copy is dated a second earlier":                                          pair,
-		"the same, or the client has returned in that second":                                                              pair,
-		"the same, read when the clock is right again":                                                                     pair,
-		"the agents come late with a lease from the future, and with the move after it":                                    pair,
-		"the same with a change of hands, and agents that come late":                                                       pair,
-		"a clock is corrected between a renewal and a move in the next second":                                             single | pair | database,
-		"a server that was cut off has a move, and boots with its clock ahead":                                             pair,
-		"the same, if that lease was renewed and given away":                                                               single | pair | database,
-		"a clock that is behind gives the address away, its server fetches the client before, and lists it without an age": pair,
-		"a server boots behind, and gives a released address to the next client":                                           pair,
+		"a line holds up the client before, whose copy is dated a second earlier":       pair,
+		"the same, or the client has returned in that second":                           pair,
+		"the same, read when the clock is right again":                                  pair,
+		"the agents come late with a lease from the future, and with the move after it": pair,
+		"the same with a change of hands, and agents that come late":                    pair,
+		"a clock is corrected between a renewal and a move in the next second":          single | pair | database,
+		"a server that was cut off has a move, and boots with its clock ahead":          pair,
+		"the same, if that lease was renewed and given away":                            single | pair | database,
+		"a server boots behind, and gives a released address to the next client":        pair,
 	}
 	both := func(way int, v version, ahead int) []report { return []report{{a, way, v, ahead}, {b, way, v, ahead}} }
 	at := func(server, way int, v version, ahead int) []report { return []report{{server, way, v, ahead}} }
