@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/localcluster"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/programtest"
 	"github.com/leasehold/leasehold/internal/test/slowtest"
 )
 
@@ -43,7 +44,7 @@ func killConversion(t *testing.T, call string, nth int) (isKilled bool) {
 	const dir = "testdata/stored/d53de8c6"
 	killer := filepath.Join(t.TempDir(), "killer")
 	script := fmt.Sprintf("#!/bin/sh\nexec strace -D -f -o /dev/null -e trace=%s -e inject=%[1]s:signal=KILL:when=%d %s \"$@\"\n", call, nth, clitest.Binary(t))
-	errtest.Must(t, os.WriteFile(killer, []byte(script), 0o755))
+	errtest.Must(t, programtest.Write(killer, []byte(script)))
 	c, err := localcluster.New(localcluster.Config{Binary: killer, Dir: t.TempDir(), Nodes: 1, Set: []string{"cluster.await_agents=1s"}})
 	errtest.Must(t, err)
 	defer func() { errtest.Must(t, c.Close()) }()

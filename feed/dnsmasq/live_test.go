@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/programtest"
 )
 
 // limit ends what hangs.
@@ -41,7 +42,7 @@ func newServer(t *testing.T, lab *netlab.Lab) *server {
 	self, err := os.Executable()
 	errtest.Must(t, err)
 	script := filepath.Join(lab.Dir(), "script")
-	errtest.Must(t, os.WriteFile(script, fmt.Appendf(nil, "#!/bin/sh\nDNSMASQ_TEST_SOCKET=%s exec %s \"$@\"\n", s.socket, self), 0o755))
+	errtest.Must(t, programtest.Write(script, fmt.Appendf(nil, "#!/bin/sh\nDNSMASQ_TEST_SOCKET=%s exec %s \"$@\"\n", s.socket, self)))
 	s.arguments = []string{"--conf-file=/dev/null", "--port=0", "--no-daemon", "--no-resolv", "--no-hosts", "--user=root", "--interface=" + netlab.Interface,
 		"--except-interface=lo", "--bind-dynamic", "--dhcp-authoritative", "--script-on-renewal", "--pid-file=" + filepath.Join(lab.Dir(), "pid"),
 		"--dhcp-leasefile=" + s.leases, "--dhcp-script=" + script,

@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/programtest"
 )
 
 // site4 is a subnet with real DHCPv4 clients (dhclient) behind a real relay (dhcrelay -a), its servers, and their agents. In its /26 the
@@ -63,7 +64,7 @@ func (s *site4) address(host int) netip.Addr {
 
 func (s *site4) file(name, text string) string {
 	path := filepath.Join(s.dir, name)
-	if err := os.WriteFile(path, []byte(text), 0o755); err != nil {
+	if err := programtest.Write(path, []byte(text)); err != nil {
 		s.Fatal(err)
 	}
 	return path

@@ -4,8 +4,9 @@ package feedtest
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
+
+	"github.com/leasehold/leasehold/internal/test/programtest"
 )
 
 // cleanup runs Kea's lease file cleanup (LFC), one at a time, and only when there is something to clean up.
@@ -20,7 +21,7 @@ exec flock --nonblock '%[1]s.lock' sh -c '[ ! -e "$0.1" ] && [ ! -e "$0.complete
 // writeCleanup writes the program that Kea of a folder starts for its lease file, and gives its path.
 func writeCleanup(dir, leases, lfc string) (string, error) {
 	path := filepath.Join(dir, "cleanup")
-	if err := os.WriteFile(path, fmt.Appendf(nil, cleanup, leases, lfc), 0o700); err != nil {
+	if err := programtest.Write(path, fmt.Appendf(nil, cleanup, leases, lfc)); err != nil {
 		return "", fmt.Errorf("write the cleanup: %w", err)
 	}
 	return path, nil

@@ -16,6 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/programtest"
 )
 
 // site is a DHCP server that is not Kea, as deploy/examples has it, with the agent beside it and clients behind relays.
@@ -43,7 +44,7 @@ func example(t *testing.T, name, dir string, paths ...string) {
 	for _, f := range files {
 		text, err := os.ReadFile(filepath.Join(from, f.Name()))
 		if err == nil {
-			err = os.WriteFile(filepath.Join(dir, f.Name()), []byte(r.Replace(string(text))), 0o755)
+			err = programtest.Write(filepath.Join(dir, f.Name()), []byte(r.Replace(string(text))))
 		}
 		errtest.Must(t, err)
 	}

@@ -5,7 +5,6 @@ package systemtest
 import (
 	"context"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -19,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/feed/synthetic"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/programtest"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 	"github.com/leasehold/leasehold/protocol/requestor"
 )
@@ -252,15 +252,9 @@ func safeBinary(t testing.TB) string {
 		}
 	})
 	errtest.Must(t, os.Chmod(dir, 0o755))
-	from, err := os.Open(clitest.Binary(t))
+	program, err := os.ReadFile(clitest.Binary(t))
 	errtest.Must(t, err)
-	defer from.Close()
 	path := filepath.Join(dir, "leasehold")
-	to, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o755)
-	errtest.Must(t, err)
-	if _, err := io.Copy(to, from); err != nil {
-		t.Fatal(err)
-	}
-	errtest.Must(t, to.Close())
+	errtest.Must(t, programtest.Write(path, program))
 	return path
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/programtest"
 )
 
 // recipesPage is the page with the commands of the recipes. The path is relative to the folder "docs".
@@ -59,7 +60,7 @@ func TestIngestRecipes(t *testing.T) {
 	errtest.Must(t, os.Symlink(clitest.Binary(t), filepath.Join(dir, "leasehold")))
 	write := func(name, text string) {
 		t.Helper()
-		errtest.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700))
+		errtest.Must(t, programtest.Write(filepath.Join(dir, name), []byte(text)))
 	}
 	run := func(command string) (string, error) {
 		cmd := exec.CommandContext(clitest.Deadline(t, time.Minute), "sh", "-e", "-c", strings.ReplaceAll(command, "192.0.2.1:5470", c.Nodes[0].GRPC))

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/programtest"
 )
 
 // installPage is docs/install.md, and what somebody has who follows it: a desk, three bare machines, a running Kea, and a relay.
@@ -51,7 +52,7 @@ func newInstallPage(t *testing.T, onDesk ...string) *installPage {
 	buildPackage(t, p.dir, "amd64", binary, "v1.0.0")
 	errtest.Must(t, os.Mkdir(filepath.Join(p.dir, "bin"), 0o755))
 	errtest.Must(t, os.Symlink(binary, filepath.Join(p.dir, "bin/leasehold")))
-	errtest.Must(t, os.WriteFile(filepath.Join(p.dir, "bin/scp"), fmt.Appendf(nil, installPageSCP, p.sent), 0o755))
+	errtest.Must(t, programtest.Write(filepath.Join(p.dir, "bin/scp"), fmt.Appendf(nil, installPageSCP, p.sent)))
 	for _, script := range onDesk {
 		if out, err := p.onDesk(script); err != nil {
 			t.Fatalf("%s\n%v: %s", script, err, out)

@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/programtest"
 )
 
 // keaPage is a machine on which somebody has a running Kea and follows docs/kea.md: /etc, /run and /var/lib/kea are its own.
@@ -141,7 +142,7 @@ func (p *keaPage) write(name, content string) {
 	p.t.Helper()
 	path := filepath.Join(p.dir, name)
 	errtest.Must(p.t, os.MkdirAll(filepath.Dir(path), 0o755))
-	errtest.Must(p.t, os.WriteFile(path, []byte(content), 0o755))
+	errtest.Must(p.t, programtest.Write(path, []byte(content)))
 }
 
 // try runs a script on the machine.

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/programtest"
 )
 
 // operationsPage is docs/operations.md with docs/recovery.md, and three machines on which the shipped unit runs a cluster.
@@ -42,7 +43,7 @@ func newOperationsPage(t *testing.T) *operationsPage {
 	errtest.Must(t, os.MkdirAll(filepath.Join(files, "usr/bin"), 0o755))
 	binary, err := os.ReadFile(clitest.Binary(t))
 	errtest.Must(t, err)
-	errtest.Must(t, os.WriteFile(filepath.Join(files, "usr/bin/leasehold"), binary, 0o755))
+	errtest.Must(t, programtest.Write(filepath.Join(files, "usr/bin/leasehold"), binary))
 	p := &operationsPage{t: t, operations: string(operations), recovery: string(recovery),
 		nodes: netlab.New(t).Machines(files, "node1", "node2", "node3")}
 	for _, m := range p.nodes {

@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/feed/leasetest"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/programtest"
 	"github.com/leasehold/leasehold/internal/test/waittest"
 )
 
@@ -124,7 +125,7 @@ func (v *proofServer) configureKea(t testing.TB, s *proofSite) {
 // processor. The agent then cannot rule out a second rotation, and the archive has a gap.
 func (v *proofServer) slowDownCleanup(t testing.TB) {
 	path := filepath.Join(v.dir, "cleanup")
-	errtest.Must(t, os.WriteFile(path, fmt.Appendf(nil, "#!/bin/sh\nsleep 1\nexec '%s' \"$@\"\n", leasetest.FindKea(t).Program("kea-lfc")), 0o700))
+	errtest.Must(t, programtest.Write(path, fmt.Appendf(nil, "#!/bin/sh\nsleep 1\nexec '%s' \"$@\"\n", leasetest.FindKea(t).Program("kea-lfc"))))
 	v.env = append(v.env, "KEA_LFC_EXECUTABLE="+path)
 }
 

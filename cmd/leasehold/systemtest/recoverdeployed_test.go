@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/programtest"
 )
 
 // deployed is a node of a deployment that is shipped.
@@ -95,7 +96,7 @@ func TestOfflinePod(t *testing.T) {
 	errtest.Must(t, err)
 	errtest.Must(t, os.WriteFile(filepath.Join(dir, "set.json"), text, 0o644))
 	kubectl := "#!/bin/sh\ncase \"$1 $2\" in\n'get statefulset') cat \"${0%/*}/set.json\" ;;\n'get pvc') echo it is there ;;\nrun*) for last; do :; done; echo \"${last#--overrides=}\" ;;\nesac\n"
-	errtest.Must(t, os.WriteFile(filepath.Join(dir, "kubectl"), []byte(kubectl), 0o755))
+	errtest.Must(t, programtest.Write(filepath.Join(dir, "kubectl"), []byte(kubectl)))
 	cmd := exec.Command(filepath.Join(folder, "offline"), "leasehold-1", "recover", "--lost=leasehold-0", "--lost=leasehold-2")
 	cmd.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
 	out, err := cmd.Output()

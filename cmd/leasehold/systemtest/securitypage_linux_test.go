@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/config"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/programtest"
 )
 
 // securityPage is docs/security.md, three machines with the shipped unit, and a desk where certificates are made.
@@ -126,7 +127,7 @@ func copyProgram(t *testing.T, from, to string) {
 	t.Helper()
 	b, err := os.ReadFile(from)
 	errtest.Must(t, err)
-	errtest.Must(t, os.WriteFile(to, b, 0o755))
+	errtest.Must(t, programtest.Write(to, b))
 }
 
 // block is a fenced block of the page in a section.

@@ -20,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/feed/synthetic"
 	"github.com/leasehold/leasehold/internal/shell"
 	"github.com/leasehold/leasehold/internal/test/errtest"
+	"github.com/leasehold/leasehold/internal/test/programtest"
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
 )
 
@@ -139,7 +140,7 @@ func (s *morningSite) reset(b *testing.B, fsync time.Duration) {
 		binary = filepath.Join(b.TempDir(), "slowly")
 		script := fmt.Appendf(nil, "#!/bin/sh\nexec strace -D -f --seccomp-bpf -o /dev/null -e signal=none -e trace=fdatasync,fsync "+
 			"-e inject=fdatasync,fsync:delay_exit=%d %s \"$@\"\n", fsync.Microseconds(), shell.Word(s.Binary))
-		errtest.Must(b, os.WriteFile(binary, script, 0o755))
+		errtest.Must(b, programtest.Write(binary, script))
 	}
 	for _, n := range s.cluster.Nodes {
 		n.Replace(binary)
