@@ -225,3 +225,13 @@ func TestAClientIsNotBehindARelayThatItHasLeft(t *testing.T) {
 		}
 	}
 }
+
+func TestIPv6IsFirstWhicheverSourceWasFirst(t *testing.T) {
+	r := newRig(t)
+	r.feed("four", lease4(0x0b, "", ""))
+	r.feed("six", lease("2001:db8:b::/56", ben, "fe80::2", "", ""))
+	got := clientinfo.Customer(clientinfo.Present(r.find("0000.5e00.530b"))).Leases()
+	if want := []string{"2001:db8:b::/56", "192.0.2.11"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -107,11 +107,11 @@ func (h *hits) add(c *binding.Client, m match) {
 	h.ranks[x.rank()] = append(h.ranks[x.rank()], x)
 }
 
-// list returns the hits, the best first.
+// list returns the hits, the best first. Within a rank IPv6 is first: the number of a link only tells which source was fed first.
 func (h *hits) list() []hit {
 	all := slices.Concat(h.ranks[:]...)
 	slices.SortFunc(all, func(a, b hit) int {
-		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.link, b.link), bytes.Compare(a.duid, b.duid))
+		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.family, b.family), cmp.Compare(a.link, b.link), bytes.Compare(a.duid, b.duid))
 	})
 	return all
 }
