@@ -19,6 +19,9 @@ func pairDiffers(o *adminv1.Overview) (out []*Finding) {
 		var settings, subnets, leases []string
 		f := &Finding{Subject: s.GetName(), Title: "The servers of the pair " + s.GetName() + " differ"}
 		for _, r := range listRelationships(s) {
+			if r.mode == dhcpdFailover {
+				f.Effect = effectUnsharedLeases
+			}
 			for i, own := range r.servers() {
 				partner := r.servers()[1-i]
 				if own.syncsNoLeases {
@@ -54,6 +57,8 @@ func pairDiffers(o *adminv1.Overview) (out []*Finding) {
 	}
 	return out
 }
+
+const effectUnsharedLeases = "A server may give addresses in use to other customers, at the latest when its partner fails."
 
 const cureUnsharedLeases = "Make the server that lacks leases fetch them from its partner: see Servers that differ in docs/monitoring.md."
 

@@ -50,6 +50,17 @@ func TestEveryPairOfStates(t *testing.T) {
 	}
 }
 
+func TestDhcpdPairThatDiffersIsNotToldOfKea(t *testing.T) {
+	const side = `connected: true relationships {name: "p" mode: "failover" state: "normal" partner_state: "normal" normal_ms: 60000}`
+	var o adminv1.Overview
+	errtest.Must(t, prototext.Unmarshal([]byte(`status {clock_ms: 100000} relays {counts {unshared {source: "d" agent: "a" leases: 2 complete_ms: 99000}}}
+		sources {sources {name: "d" agents {instance: "a" `+side+`} agents {instance: "b" `+side+`}}}`), &o))
+	found := slices.DeleteFunc(Find(&o), func(f *Finding) bool { return f.GetId() != "pair-differs" })
+	if len(found) != 1 || strings.Contains(found[0].GetEffect()+found[0].GetCure(), "Kea") {
+		t.Errorf("found %v", found)
+	}
+}
+
 func TestFindingsAboutRelationships(t *testing.T) {
 	side := func(name, state, more string) string {
 		return fmt.Sprintf(`relationships {name: %q mode: "hot-standby" state: %q patience_ms: 60000 %s} `, name, state, more)

@@ -43,10 +43,9 @@ func serverRules() []Rule {
 		Cure: cureAnyPair,
 	}, {
 		ID: "pair-differs", About: Source, Severity: Warning, Alert: 5 * time.Minute, Find: pairDiffers,
-		Means: "One server of a pair lacks subnets, subnet ids, pools or leases of the other. Or a Kea with a lease file fetches no leases when it returns.",
-		Effect: "A server may give addresses in use to other customers, at the latest when its partner fails. " +
-			"Kea gives no lease in a subnet that its partner lacks.",
-		Cure: "Give both servers the same subnets and pools. " + cureUnsharedLeases,
+		Means:  "One server of a pair lacks subnets, subnet ids, pools or leases of the other. Or a Kea with a lease file fetches no leases when it returns.",
+		Effect: effectUnsharedLeases + " Kea gives no lease in a subnet that its partner lacks.",
+		Cure:   "Give both servers the same subnets and pools. " + cureUnsharedLeases,
 	}, {
 		ID: SubnetGone, About: Link, Severity: Warning, Alert: time.Minute,
 		Find:   findServerProblems(ingestv1.ProblemSubnetGone, "", "The DHCP server of %s no longer has the subnet %s"),
