@@ -129,6 +129,9 @@ func (all Facts) hasHad(r *Fact) bool {
 func (all *Facts) NoteLease(by *Reporter, r *Fact, ipv4 bool, now Time) (signs Signs) {
 	held, latest := all.own(by.Server)
 	r.Server, r.At = by.Server, by.date(r, latest, now)
+	if latest != nil && by.LacksAge(r.LastTransaction, now) && r.IsOfClient(latest) && r.Stamp == latest.Stamp {
+		r.LastTransaction = latest.LastTransaction // otherwise the lease would begin again
+	}
 	same := all.find(by.Server, r)
 	isLater := all.isLater(by, r, same, held, latest, ipv4)
 	isKnown := same != nil && same.Stamp == r.Stamp

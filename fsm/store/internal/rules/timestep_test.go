@@ -1,6 +1,7 @@
 package rules_test
 
 import (
+	"net/netip"
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -79,5 +80,37 @@ func TestSmallestJumpIsCorrected(t *testing.T) {
 	s.play(0, listed, v, -15, 0)
 	if e, _ := s.stored(v); s.Now-e.LastTransaction != 60_000 {
 		t.Errorf("the lease is %d ms old, want a minute", s.Now-e.LastTransaction)
+	}
+}
+
+// TestListWithoutAgesLengthensNoLease restarts server a with a clock that is behind. Its agent cannot tell the age of a lease that the partner has granted.
+func TestListWithoutAgesLengthensNoLease(t *testing.T) {
+	const port = "\x01\x02p8"
+	for name, copied := range map[string]struct {
+		earlySeconds uint32
+		port         string
+	}{"Kea": {0, port}, "dhcpd": {1, ""}} {
+		t.Run(name, func(t *testing.T) {
+			s, a, b := storetest.NewDriver(), storetest.Run("a", 1), storetest.Run("b", 2)
+			grant := func(port string, at binding.Time) binding.Change {
+				return storetest.Grant4(binding.Lease4{Address: netip.MustParseAddr(storetest.PairAddress), HardwareType: 1, HardwareAddress: []byte{1},
+					RelayAgentInfo: []byte(port)}, at)
+			}
+			s.State("x", a, storetest.PairPool())
+			s.State("x", b, storetest.PairPool())
+			s.LookAfter(5000, "a", "b")
+			lease := grant(copied.port, s.Now-binding.Time(copied.earlySeconds)*1000)
+			lease.Binding.Valid += copied.earlySeconds
+			s.Send("x", b.Epoch, grant(port, s.Now))
+			s.Send("x", a.Epoch, lease)
+
+			s.LookAfter(500_000, "a", "b")
+			lease.Binding.LastTransaction = s.Now
+			s.State("x", storetest.Run("a", 3), storetest.PairPool(), lease)
+			s.LookAfter(498_000, "a", "b")
+			s.WantLeases(t, "before its end", 1)
+			s.LookAfter(10_000, "a", "b")
+			s.WantLeases(t, "after its end", 0)
+		})
 	}
 }
