@@ -337,7 +337,7 @@ groups:
         for: 900s
         annotations:
           summary: "{{ $labels.subject }}: The clock of a node, an agent or a DHCP server is more than a minute off."
-          description: "Leases run by cluster time. Times in logs mislead, and certificates may be refused. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#clock."
+          description: "A DHCP server can drop leases in use, above all when its clock is set forward, and give their addresses to other customers. Times in logs mislead, and certificates may be refused. Run `leasehold doctor` for the evidence and the cure; see docs/reference/findings.md#clock."
       - alert: LeaseholdCertificate
         expr: "max by (cluster, subject, severity) (leasehold_finding{id=\"certificate\"})"
         for: 300s

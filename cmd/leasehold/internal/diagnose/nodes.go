@@ -56,8 +56,8 @@ func nodeRules() []Rule {
 	}, {
 		ID: "clock", About: Node, Severity: Warning, Alert: 15 * time.Minute, Find: clockSkew,
 		Means:  "The clock of a node, an agent or a DHCP server is more than a minute off.",
-		Effect: "Leases run by cluster time. Times in logs mislead, and certificates may be refused.",
-		Cure:   "Check NTP on that machine. See Wrong clocks in docs/troubleshooting.md.", Commands: []string{"timedatectl"},
+		Effect: "A DHCP server can drop leases in use, above all when its clock is set forward, and give their addresses to other customers. " + effectAnyClock,
+		Cure:   warnClockStep + " Look why NTP fails there:", Commands: []string{"timedatectl"},
 	}, {
 		ID: "certificate", About: Node, Severity: Warning, Alert: 5 * time.Minute, Find: expiringCertificates,
 		Means:  "A certificate of a node or an agent, or their authority, ends within 30 days and in the last quarter of its lifetime. Critical within 7 days.",
@@ -216,6 +216,11 @@ func failingTasks(o *adminv1.Overview) (out []*Finding) {
 	return out
 }
 
+const effectAnyClock = "Times in logs mislead, and certificates may be refused."
+
+// warnClockStep belongs before each advice to correct the clock of a DHCP server.
+const warnClockStep = "On a DHCP server's machine, read Wrong clocks in docs/troubleshooting.md before you set the clock, start NTP or reboot: a jump forward ends leases in use."
+
 // describeClockSkew describes a clock that is more than a minute off. It returns "" for other clocks.
 func describeClockSkew(whose string, ms int64, from string) string {
 	off, side := milliseconds(ms), "ahead of"
@@ -231,20 +236,27 @@ func describeClockSkew(whose string, ms int64, from string) string {
 func clockSkew(o *adminv1.Overview) (out []*Finding) {
 	for _, n := range o.GetStatus().GetNodes() {
 		if off := describeClockSkew(n.GetName(), n.GetWallOffsetMs(), "cluster time"); off != "" {
-			out = append(out, &Finding{Subject: n.GetName(), Title: off})
+			out = append(out, &Finding{Subject: n.GetName(), Title: off, Effect: "Leases run by cluster time. " + effectAnyClock,
+				Cure: "Check NTP on that machine. See Wrong clocks in docs/troubleshooting.md.", Commands: []string{"timedatectl"}})
 		}
 	}
 	var named []*adminv1.Agent
-	return append(out, findAtAgents(o, func(_ *adminv1.Source, a *adminv1.Agent) *Finding {
+	var ofNamed []*Finding
+	return append(out, findAtAgents(o, func(s *adminv1.Source, a *adminv1.Agent) *Finding {
 		off := describeClockSkew("agent "+a.GetInstance(), a.GetAgentSkewMs(), "the leader's")
 		if off == "" {
 			off = describeClockSkew("the DHCP server of agent "+a.GetInstance(), a.GetServerSkewMs(), "the leader's")
 		}
-		if off == "" || slices.ContainsFunc(named, func(b *adminv1.Agent) bool { return haveSameClocks(a, b) }) {
+		if off == "" {
 			return nil
 		}
-		named = append(named, a)
-		return &Finding{About: Source, Title: off}
+		if i := slices.IndexFunc(named, func(b *adminv1.Agent) bool { return haveSameClocks(a, b) }); i >= 0 {
+			ofNamed[i].Customers += s.GetBindings()
+			return nil
+		}
+		f := &Finding{About: Source, Title: off, Customers: s.GetBindings()}
+		named, ofNamed = append(named, a), append(ofNamed, f)
+		return f
 	})...)
 }
 

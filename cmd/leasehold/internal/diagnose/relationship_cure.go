@@ -26,8 +26,8 @@ func (r *relationship) cure(v verdict) string {
 	case disabled != nil:
 		return "Somebody has disabled it. If that work is done, send `dhcp-enable` to " + disabled.name + ". " + seePairStates
 	case r.findState(terminated) != nil:
-		return "Their clocks differ by more than a minute, or they have refused too many of each other's leases: see their logs. Correct that. " +
-			"Then stop both Keas, and start them again. Do not restart only one: it would serve nobody."
+		return "Their clocks differ by more than a minute, or they have refused too many of each other's leases: see their logs. " + warnClockStep +
+			" Correct the cause. Then stop both Keas, and start them again. Do not restart only one: it would serve nobody."
 	case !r.other.runs() && r.own.state != passiveBackup:
 		return r.cureAbsence(v)
 	case r.own.disabledBy == "updates", r.other.disabledBy == "updates":

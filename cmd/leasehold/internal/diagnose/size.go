@@ -30,7 +30,7 @@ func addSize(o *adminv1.Overview, f *Finding) {
 		f.Size = who + " may be offline."
 	case f.GetCustomers() > 0:
 		f.Size = who + " may be affected."
-	case f.GetSeverity() != Critical && (f.GetAbout() == Node || f.GetId() == "clock" || clusterWarning):
+	case f.GetSeverity() != Critical && (f.GetAbout() == Node || clusterWarning):
 		f.Size = sizeNoCustomer
 	default:
 		f.Size = sizeUnknown
@@ -46,7 +46,7 @@ func MayConcernCustomers(f *Finding) bool {
 func customersOf(o *adminv1.Overview, f *Finding) (n uint64) {
 	counts := o.GetRelays().GetCounts()
 	switch {
-	case f.GetId() == "clock", f.GetId() == "agent-outdated":
+	case f.GetId() == "agent-outdated":
 	case f.GetId() == LeasesNoRelayData:
 		return counts.GetWithoutRelayData()
 	case f.GetId() == LeasesFalling:

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"strings"
 	"testing"
 
 	adminv1 "github.com/leasehold/leasehold/proto/admin/v1"
@@ -43,5 +44,30 @@ func TestEachWrongClockIsFoundOnce(t *testing.T) {
 		if found := clockSkew(&adminv1.Overview{Sources: sources}); len(found) != tc.want {
 			t.Errorf("%s: found %v, want %d", name, found, tc.want)
 		}
+	}
+}
+
+// TestClockOfAServerConcernsItsCustomers: a real dhcpd gave addresses twice after its clock was corrected in one step.
+func TestClockOfAServerConcernsItsCustomers(t *testing.T) {
+	const behind = -600_000
+	agents := []*adminv1.Agent{{Instance: "a", Connected: true, AgentSkewMs: behind}}
+	got := map[string]*Finding{}
+	for _, f := range Find(&adminv1.Overview{
+		Status:  &adminv1.StatusResponse{Nodes: []*adminv1.NodeStatus{{Name: "n1", WallOffsetMs: behind}}},
+		Sources: &adminv1.SourcesResponse{Sources: []*adminv1.Source{{Name: "v4", Bindings: 4, Agents: agents}, {Name: "v6", Bindings: 6, Agents: agents}}},
+	}) {
+		if f.GetId() == "clock" {
+			got[f.GetSubject()] = f
+		}
+	}
+	source, node := got["v4"], got["n1"]
+	if source.GetSize() != "Up to 10 customers may be affected." || !strings.Contains(source.GetEffect(), "drop leases in use") || !strings.HasPrefix(source.GetCure(), warnClockStep) {
+		t.Errorf("the server's clock: %v", source)
+	}
+	if node.GetSize() != sizeNoCustomer || strings.Contains(node.GetEffect()+node.GetCure(), "DHCP server") || len(node.GetCommands()) == 0 {
+		t.Errorf("the node's clock: %v", node)
+	}
+	if cure := (&relationship{own: server{state: terminated}}).cure(verdict{}); !strings.Contains(cure, warnClockStep) {
+		t.Errorf("the cure of a terminated pair: %s", cure)
 	}
 }
