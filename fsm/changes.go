@@ -20,7 +20,7 @@ type Change struct {
 //	 0 event      the lowest 3 bits; the next 2 bits are the kind, and the highest 3 bits are the reason
 //	of an upsert or an end:
 //	 1 same       flags. A field that equals that of the previous upsert or end is left out: 1 the DUID, 2 the link name, 4 the chain, 8 the options.
-//	              16: the end has a client-id; 32: the end has a stamp (from format level 15 on)
+//	              16: the end has a client-id; from format level 15 on, 32: it has a stamp; 64: it has a delay
 //	   age        varint, zigzag, milliseconds
 //	   length     1, of the prefix, plus 192 for IPv4; then as many octets of its address as it has significant ones
 //	   iaid       4
@@ -29,6 +29,8 @@ type Change struct {
 //	   client-id  1 of length, then the octets
 //	of an end with a stamp, then:
 //	   stamp      4
+//	of an end with a delay, then:
+//	   delay      2, seconds
 //	of an upsert, then:
 //	   preferred  4
 //	   valid      4
@@ -55,6 +57,7 @@ const (
 	sameOptions
 	hasClientID
 	hasStamp
+	hasDelay
 
 	allSame = sameDUID | sameName | sameChain | sameOptions
 )
@@ -120,6 +123,9 @@ func appendChange(dst []byte, c *Change, before *repeated) []byte {
 		if b.Stamp != 0 {
 			same |= hasStamp
 		}
+		if c.Delay != 0 {
+			same |= hasDelay
+		}
 	} else {
 		if string(b.LinkName) == string(before.name) {
 			same |= sameName
@@ -142,6 +148,9 @@ func appendChange(dst []byte, c *Change, before *repeated) []byte {
 	}
 	if same&hasStamp != 0 {
 		dst = binary.BigEndian.AppendUint32(dst, b.Stamp)
+	}
+	if same&hasDelay != 0 {
+		dst = binary.BigEndian.AppendUint16(dst, c.Delay)
 	}
 	if c.Event == binding.End {
 		return dst
@@ -254,7 +263,7 @@ func (c *cursor) change(ch *binding.Change, clock binding.Time, before *repeated
 	b := &ch.Binding
 	b.Kind = binding.Kind(head >> 3 & 3)
 	same := c.octet("repetitions")
-	if isEnd := ch.Event == binding.End; !isEnd && same > allSame || isEnd && same&^(hasClientID|hasStamp) > sameDUID {
+	if isEnd := ch.Event == binding.End; !isEnd && same > allSame || isEnd && same&^(hasClientID|hasStamp|hasDelay) > sameDUID {
 		c.fail("repetitions")
 	}
 	b.LastTransaction = ago(clock, c.varint("age"))
@@ -272,6 +281,11 @@ func (c *cursor) change(ch *binding.Change, clock binding.Time, before *repeated
 	if same&hasStamp != 0 {
 		if fixed := c.take(4, "stamp"); fixed != nil {
 			b.Stamp = binary.BigEndian.Uint32(fixed)
+		}
+	}
+	if same&hasDelay != 0 {
+		if fixed := c.take(2, "delay"); fixed != nil {
+			ch.Delay = binary.BigEndian.Uint16(fixed)
 		}
 	}
 	if ch.Event == binding.End {

@@ -50,6 +50,7 @@ func drawAnyChange(t *rapid.T) Change {
 	if c.Event == binding.End {
 		c.Reason = rapid.SampledFrom([]binding.State{binding.Expired, binding.Released, binding.Declined, binding.Deleted}).Draw(t, "reason")
 		b.DUID, c.ClientID = octets(0, 3, "duid"), octets(0, rapid.SampledFrom([]int{0, 7, 255}).Draw(t, "client-id length"), "client-id")
+		b.Stamp, c.Delay = rapid.Uint32().Draw(t, "stamp"), rapid.Uint16().Draw(t, "delay")
 		return c
 	}
 	b.DUID = octets(1, rapid.SampledFrom([]int{1, 20, 130}).Draw(t, "duid length"), "duid")

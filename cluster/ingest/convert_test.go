@@ -190,6 +190,20 @@ func applied(t *testing.T, entry []byte, clock binding.Time) (binding.Entry, fsm
 	return e, r
 }
 
+// A node of the last release cannot read the stamp or the delay of an end.
+func TestEndHasStampAndDelayFromLevel15(t *testing.T) {
+	l := lease(7)
+	end := &ingestv1.End{Kind: l.Kind, Address: l.Address, PrefixLength: l.PrefixLength, Reason: ingestv1.Reason_REASON_DELETED, Stamp: 7}
+	for level, want := range map[uint32][2]int{14: {0, 0}, 15: {7, 90}} {
+		c := converter{level: fsm.SwitchesAt(level), packer: new(fsm.Packer)}
+		_, err := c.entry(session(), encoded([]*ingestv1.Change{{Change: &ingestv1.Change_End{End: end}}}), 90_999)
+		errtest.Must(t, err)
+		if got := [2]int{int(c.changes[0].Binding.Stamp), int(c.changes[0].Delay)}; got != want {
+			t.Errorf("level %d: stamp and delay are %v, want %v", level, got, want)
+		}
+	}
+}
+
 func TestLeaseArrivesWhole(t *testing.T) {
 	const clock = binding.Time(1_700_000_000_000)
 	l := lease(7)

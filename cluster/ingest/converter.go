@@ -3,6 +3,7 @@ package ingest
 import (
 	"bytes"
 	"fmt"
+	"math"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -72,7 +73,11 @@ func (c *converter) entry(s fsm.Session, in []byte, held int64) ([]byte, error) 
 			return nil, bad
 		}
 		c.boundAge(&change, held)
-		if change.Event == binding.End && !c.level.Facts {
+		switch {
+		case change.Event != binding.End:
+		case c.level.Facts:
+			change.Delay = uint16(min(max(held/1000, 0), math.MaxUint16))
+		default:
 			change.Binding.Stamp = 0
 		}
 		c.changes = append(c.changes, change)

@@ -46,6 +46,8 @@ type Change struct {
 	// ClientID is used only by an End. It is the value of option 61 of the client whose lease has ended, and may be empty. In a pair of servers, ClientID
 	// distinguishes two clients with the same hardware address.
 	ClientID []byte
+	// Delay is used only by an End. It is for how many seconds the report was on its way from the feeder, as during an outage.
+	Delay uint16
 }
 
 // Validate checks that the change may be written to the log. The error wraps ErrInvalid and names the field.

@@ -15,6 +15,7 @@ import (
 //	flags      2   in the order of Fact.flags
 //	source     2
 //	           1   each: kind, generation, end, reason, use, conflict
+//	delay      2
 //	           4   each: IAID, preferred, valid, stamp, memory, session
 //	times          last transaction, and the distances to it of At, Seen, EndAt, Since and Began; each a signed varint
 //	texts          agent, DUID, chain, link name, options, client-id and port. Each begins with a varint n: if n is even, n/2 octets follow;
@@ -22,7 +23,7 @@ import (
 //
 // All numbers of fixed size are little endian.
 const (
-	fixedOctets = 2 + 2 + 6 + 6*4
+	fixedOctets = 2 + 2 + 6 + 2 + 6*4
 	texts       = 7
 )
 
@@ -70,6 +71,7 @@ func (c *Codec) Append(dst []byte, all Facts) []byte {
 		}
 		dst = binary.LittleEndian.AppendUint16(binary.LittleEndian.AppendUint16(dst, flags), x.Server.Source)
 		dst = append(dst, byte(x.Kind), x.Generation, byte(x.End), byte(x.Reason), byte(x.Use), byte(x.Conflict))
+		dst = binary.LittleEndian.AppendUint16(dst, x.Delay)
 		for _, word := range x.words() {
 			dst = binary.LittleEndian.AppendUint32(dst, *word)
 		}
@@ -115,9 +117,9 @@ func (c *Codec) Read(dst Facts, b []byte, servers Servers) (Facts, error) {
 			*is = binary.LittleEndian.Uint16(head)>>bit&1 != 0
 		}
 		x.Kind, x.Generation, x.End, x.Reason = binding.Kind(head[4]), head[5], End(head[6]), binding.State(head[7])
-		x.Use, x.Conflict = Use(head[8]), binding.ConflictKind(head[9])
+		x.Use, x.Conflict, x.Delay = Use(head[8]), binding.ConflictKind(head[9]), binary.LittleEndian.Uint16(head[10:])
 		for i, word := range x.words() {
-			*word = binary.LittleEndian.Uint32(head[10+4*i:])
+			*word = binary.LittleEndian.Uint32(head[12+4*i:])
 		}
 		r.rest = r.rest[fixedOctets:]
 		x.LastTransaction = r.time()

@@ -105,6 +105,7 @@ type Fact struct {
 	End    End
 	EndAt  Time          // when the lease ended, according to the agent
 	Reason binding.State // the reason for the end, as subscribers see it
+	Delay  uint16        // how many seconds before Seen the agent had read the end; 0 if that is not known
 
 	Origin
 	Replaced bool // a resync in progress has listed a later lease of this client, but has not listed this lease

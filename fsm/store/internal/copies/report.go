@@ -164,7 +164,7 @@ func (all *Facts) NoteLease(by *Reporter, r *Fact, ipv4 bool, now Time) (signs S
 		same = &(*all)[len(*all)-1]
 	}
 	same.Held, same.Renewed, same.Unseen, same.Replaced, same.Shadowed, same.Settled = true, false, false, false, false, false
-	same.Origin, same.Seen = by.Origin, now
+	same.Origin, same.Seen, same.Delay = by.Origin, now, 0
 	return signs
 }
 
@@ -222,7 +222,7 @@ func (x *Fact) end(how End, reason binding.State, at, now Time) {
 	if x.End == NoEnd {
 		x.EndAt = x.At
 	}
-	x.Held, x.End, x.Reason, x.EndAt, x.Seen = false, how, reason, max(x.EndAt, at), now
+	x.Held, x.End, x.Reason, x.EndAt, x.Seen, x.Delay = false, how, reason, max(x.EndAt, at), now, 0
 }
 
 // Leave records that a server does not have a lease any more, although no end was reported. The parameter "held" is that lease, and the parameter "by"
@@ -311,6 +311,7 @@ func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 		}
 		if x.Held || x.End < r.End || x.isInferred() {
 			x.end(max(x.End, r.End), r.Reason, r.EndAt, now)
+			x.Delay = r.Delay
 		} else if x.End == r.End {
 			x.EndAt = max(x.EndAt, r.EndAt)
 		}

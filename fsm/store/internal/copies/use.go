@@ -33,7 +33,7 @@ func (all Facts) useOf(x *Fact, now Time) (use Use, isSettled bool) {
 		isOutdated = isOutdated || outdates(y, x)
 		if all.isConfirmed(y, x) || all.isTrueDeletion(y, x, now) {
 			isExplained = true
-			isSettled = isSettled || y.wasAlone(0) || y.Server.allLookedSince(y.Seen)
+			isSettled = isSettled || y.wasAloneUntil(y.Seen) || y.Server.allLookedSince(y.Seen)
 		}
 	}
 	switch {
@@ -133,11 +133,10 @@ func (x *Fact) mayBeAtPartner() bool {
 	return x.Server.HasPartner || wasInDoubt || (x.Server.IsOnlyWitness && !x.WasTogether())
 }
 
-// wasAlone reports whether the server of x has both granted and ended the lease x while it had no contact with its partner. The result is true only if the
-// server stayed without contact for the duration "further" after the end.
-func (x *Fact) wasAlone(further Time) bool {
+// wasAloneUntil reports whether the server of x has granted the lease x without contact with its partner, and still had no contact after the time t.
+func (x *Fact) wasAloneUntil(t Time) bool {
 	s := x.Server
-	return x.HasLease() && s.AloneFrom != 0 && s.AloneFrom < x.At && x.Seen+further < s.AloneTo
+	return x.HasLease() && s.AloneFrom != 0 && s.AloneFrom < x.At && t < s.AloneTo
 }
 
 // isConfirmed reports whether the end y of the lease x is certain. That is the case if a second server has ended x too. It is also the case if another
@@ -160,10 +159,11 @@ func (all Facts) isTrueDeletion(y, x *Fact, now Time) bool {
 		overlaps := z.HasLease() && z.Expiry() > now && z.At < y.Seen && (z.End == NoEnd || z.Held || z.Seen > x.At)
 		return overlaps && !all.has(func(w *Fact) bool { return w.Server == y.Server && w.IsOfClient(z) })
 	}
-	if y.End < Deleted || (!y.wasAlone(0) && y.Server.PartnersLooked <= y.Seen) {
+	if y.End < Deleted || (!y.wasAloneUntil(y.Seen) && y.Server.PartnersLooked <= y.Seen) {
 		return false
 	}
-	// If there is a rival, trust the deletion only if the server had no contact with its partner until some seconds after the deletion. The margin is
-	// needed because an agent notices a restored contact only with a delay.
-	return y.wasAlone(record.AgeSlack) || !all.has(isRival)
+	// If there is a rival, trust the deletion only if one of the two servers had no contact until some seconds after the agent read the deletion. The
+	// margin is needed because an agent notices a restored contact late.
+	until := y.Seen - Time(y.Delay)*1000 + record.AgeSlack
+	return y.wasAloneUntil(until) || !all.has(func(z *Fact) bool { return isRival(z) && !z.wasAloneUntil(until) })
 }

@@ -180,7 +180,7 @@ func (r *Derived) EndReported(by *source.Reporter, c *binding.Change) Outcome {
 	reporter, at := r.servers.Reporter(by), r.load(&a)
 	at.by, at.end = by, c
 	r.adopt(by, reporter.Server)
-	end := copies.Fact{Kind: b.Kind, DUID: b.DUID, IAID: b.IAID, Stamp: b.Stamp, Reason: c.Reason, EndAt: record.ClampTime(b.LastTransaction)}
+	end := copies.Fact{Kind: b.Kind, DUID: b.DUID, IAID: b.IAID, Stamp: b.Stamp, Reason: c.Reason, EndAt: record.ClampTime(b.LastTransaction), Delay: c.Delay}
 	if r.tellsClientIDs(by.Number) {
 		end.ClientID = c.ClientID
 	}
