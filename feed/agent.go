@@ -79,7 +79,11 @@ func New(config Config, source Source) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Agent{loss: loss.Record{Log: config.Logger.With("source", config.Source)}, config: config, source: source, now: time.Now, clock: newClockCheck(config.Host), status: agentStatus{due: make(chan struct{}, 1)},
+	clock := newClockCheck(config.Host)
+	if p, ok := source.(*PersistentSource); ok {
+		clock.resync = p.Again
+	}
+	return &Agent{loss: loss.Record{Log: config.Logger.With("source", config.Source)}, config: config, source: source, now: time.Now, clock: clock, status: agentStatus{due: make(chan struct{}, 1)},
 		outage: outageLog{advice: config.Advice}, refusalLogLimit: loglimit.New(), hasInstance: hasInstance}, nil
 }
 

@@ -109,6 +109,8 @@ type clockCheck struct {
 	uptime  func() time.Duration // the monotonic time since the agent started
 	longest time.Duration        // the longest lifetime of a lease that was sent
 	until   time.Duration        // the uptime at which all leases from before the clock step have expired
+	// resync requests a resync, and may be nil. No source reports an expiry, so only a resync shows which leases the server has dropped after a step.
+	resync func()
 }
 
 func newClockCheck(h *host.Host) *clockCheck {
@@ -148,6 +150,9 @@ func (c *clockCheck) setForward() {
 func (c *clockCheck) beginDoubt() {
 	const usual = 24 * time.Hour // the longest lifetime, while none is known
 	c.until = c.uptime() + cmp.Or(c.longest, usual)
+	if c.resync != nil {
+		c.resync()
+	}
 }
 
 // doubtful reports whether a clock was set recently. A resync may then lack valid leases, because they look expired.

@@ -157,7 +157,7 @@ func (r *Run) noteOverwritten(found []input.LeaseID) {
 	if !slices.ContainsFunc(found, func(id input.LeaseID) bool { return !r.overwritten[id] }) {
 		return
 	}
-	r.loss.Note(loss.LostIfPaired, "Kea has stored a late update of its partner over a newer lease")
+	r.loss.Note(loss.LostIfPaired, "Kea has stored a late update of its partner over a newer lease, or its clock was behind")
 	r.overwritten = map[input.LeaseID]bool{}
 	for _, id := range found {
 		r.overwritten[id] = true
