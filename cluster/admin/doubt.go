@@ -56,8 +56,8 @@ const noList = "it has not sent a full list of its leases yet"
 
 func mayHaveLost(x *fsm.SourceState) string {
 	return fmt.Sprintf("its server may have lost leases that no agent had read; these can last until %s. "+
-		"%s. Only if it lacks none any more, end the doubt and all missing leases with: %s",
-		instant(x.LostUntil), wording.Refill, forgetMissing(x.Name))
+		"Wait until then: an export cannot bring them back. Only if no client uses a lease that the server lacks, end the doubt and all missing leases with: %s",
+		instant(x.LostUntil), forgetMissing(x.Name))
 }
 
 // incomplete returns why the source's server may have leases that the cluster lacks, with the cure; "" if it has none. If an agent is late,

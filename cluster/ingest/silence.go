@@ -11,7 +11,6 @@ import (
 	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/shell"
-	"github.com/leasehold/leasehold/internal/wording"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
 )
 
@@ -82,7 +81,7 @@ func troubles(source, instance string, agents []Report, comparisons []store.Comp
 				until = "the last at " + time.UnixMilli(int64(c.Until)).UTC().Format(time.RFC3339)
 			}
 			out = append(out, trouble{LostLeases, fmt.Sprintf("this server no longer lists %s, and may have lost its data: the cluster keeps missing leases until they expire (%s). "+
-				"%s. Only if no client uses them, end them at once with: %s", binding.FormatCount(c.Missing, "lease", "leases"), until, wording.Refill, shell.Command("leasehold sources forget %s --missing", source))})
+				"%s. Only if no client uses them, end them at once with: %s", binding.FormatCount(c.Missing, "lease", "leases"), until, refill, shell.Command("leasehold sources forget %s --missing", source))})
 		}
 		for _, other := range c.Others {
 			if theirs := connected(other.Agent); theirs != nil && (unpaired(mine) || unpaired(theirs)) {
@@ -193,3 +192,7 @@ func (r Report) saying(text string, more ...trouble) Report {
 	}
 	return r
 }
+
+// refill is the advice for an operator whose DHCP server has lost leases. Its command names no source: after a migration, some of the server's leases are
+// stored under the name of a former source.
+const refill = "Give the server its leases back, or wait. For Kea, follow the steps in docs/maintenance.md: leasehold export --kea-config FILE"
