@@ -33,7 +33,7 @@ func (all Facts) useOf(x *Fact, now Time) (use Use, isSettled bool) {
 		isOutdated = isOutdated || outdates(y, x)
 		if all.isConfirmed(y, x) || all.isTrueDeletion(y, x, now) {
 			isExplained = true
-			isSettled = isSettled || y.wasAloneUntil(y.Seen) || y.Server.allLookedSince(y.Seen)
+			isSettled = isSettled || y.Server.wasAlone(y, y.Seen) || y.Server.allLookedSince(y.Seen)
 		}
 	}
 	switch {
@@ -133,9 +133,8 @@ func (x *Fact) mayBeAtPartner() bool {
 	return x.Server.HasPartner || wasInDoubt || (x.Server.IsOnlyWitness && !x.WasTogether())
 }
 
-// wasAloneUntil reports whether the server of x has granted the lease x without contact with its partner, and still had no contact after the time t.
-func (x *Fact) wasAloneUntil(t Time) bool {
-	s := x.Server
+// wasAlone reports whether the server s had no contact with its partner, from before the transaction x until after the time t.
+func (s *Server) wasAlone(x *Fact, t Time) bool {
 	return x.HasLease() && s.AloneFrom != 0 && s.AloneFrom < x.At && t < s.AloneTo
 }
 
@@ -159,11 +158,11 @@ func (all Facts) isTrueDeletion(y, x *Fact, now Time) bool {
 		overlaps := z.HasLease() && z.Expiry() > now && z.At < y.Seen && (z.End == NoEnd || z.Held || z.Seen > x.At)
 		return overlaps && !all.has(func(w *Fact) bool { return w.Server == y.Server && w.IsOfClient(z) })
 	}
-	if y.End < Deleted || (!y.wasAloneUntil(y.Seen) && y.Server.PartnersLooked <= y.Seen) {
+	if y.End < Deleted || (!y.Server.wasAlone(y, y.Seen) && y.Server.PartnersLooked <= y.Seen) {
 		return false
 	}
-	// If there is a rival, trust the deletion only if one of the two servers had no contact until some seconds after the agent read the deletion. The
-	// margin is needed because an agent notices a restored contact late.
+	// The deletion happened between the transaction y and the agent's reading. If there is a rival, one of the two servers must have had no contact in
+	// all that time. The margin is needed because an agent notices a restored contact late.
 	until := y.Seen - Time(y.Delay)*1000 + record.AgeSlack
-	return y.wasAloneUntil(until) || !all.has(func(z *Fact) bool { return isRival(z) && !z.wasAloneUntil(until) })
+	return y.Server.wasAlone(y, until) || !all.has(func(z *Fact) bool { return isRival(z) && !z.Server.wasAlone(y, until) })
 }
