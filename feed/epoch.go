@@ -89,7 +89,7 @@ func (a *Agent) runSource(ctx context.Context, s *sink) error {
 // drain sends the pending changes after the source has stopped, for at most Config.Linger. It returns the result of the delivery.
 func (a *Agent) drain(sending context.Context, stop context.CancelCauseFunc, s *sink, delivered <-chan error, why error) error {
 	defer time.AfterFunc(a.config.Linger, func() { stop(why) }).Stop()
-	// If the window gets no room for the last batch in time, that batch is dropped. The next run sends its leases again.
+	// If the window gets no room for the last batch in time, that batch is not delivered. The next run sends its leases again.
 	_ = s.Flush(sending)
 	s.window.close()
 	if s.window.done() {

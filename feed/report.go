@@ -53,8 +53,11 @@ func (a *Agent) observe(ctx context.Context) {
 		if node := a.status.connectingTo(); node != "" {
 			a.outage.logWaiting(a.log(), node, a.now())
 		}
-		a.status.setCondition(a.condition())
-		a.clock.poll()
+		condition := a.condition()
+		a.status.setCondition(condition)
+		if a.clock.poll(); condition.Measured {
+			a.clock.noteSkew(condition.Skew)
+		}
 		// Report the first change after a quiet time immediately: until the next report, the cluster shows the time of the change before.
 		if now, newest := a.now(), a.Status().LastChange; now.Sub(lastReport) >= a.config.ReportEvery || newest.Sub(change) >= a.config.ReportEvery {
 			lastReport, change = now, newest

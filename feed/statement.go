@@ -109,13 +109,15 @@ type clockCheck struct {
 	uptime  func() time.Duration // the monotonic time since the agent started
 	longest time.Duration        // the longest lifetime of a lease that was sent
 	until   time.Duration        // the uptime at which all leases from before the clock step have expired
-	// resync requests a resync, and may be nil. No source reports an expiry, so only a resync shows which leases the server has dropped after a step.
+	skew    *time.Duration       // the last known Condition.Skew
+
+	// resync requests a resync. No source reports an expiry, so only a resync shows which leases the server has dropped after a step.
 	resync func()
 }
 
 func newClockCheck(h *host.Host) *clockCheck {
 	began := time.Now()
-	c := &clockCheck{local: clockstep.Watch{Host: h}, uptime: func() time.Duration { return time.Since(began) }}
+	c := &clockCheck{local: clockstep.Watch{Host: h}, uptime: func() time.Duration { return time.Since(began) }, resync: func() {}}
 	c.poll() // begins the watch
 	return c
 }
@@ -126,7 +128,19 @@ func (c *clockCheck) poll() {
 	defer c.mu.Unlock()
 	if c.local.CheckStep() {
 		c.beginDoubt()
+		c.resync()
 	}
+}
+
+// noteSkew requests a resync if the clock of a server on another machine was set forward. The source then calls Sink.ClockSetForward.
+func (c *clockCheck) noteSkew(skew time.Duration) {
+	const harmless = 30 * time.Second // some sources only estimate the skew
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.skew != nil && skew-*c.skew > harmless {
+		c.resync()
+	}
+	c.skew = &skew
 }
 
 // recordLifetime records the lifetime of a lease, in seconds.
@@ -150,9 +164,6 @@ func (c *clockCheck) setForward() {
 func (c *clockCheck) beginDoubt() {
 	const usual = 24 * time.Hour // the longest lifetime, while none is known
 	c.until = c.uptime() + cmp.Or(c.longest, usual)
-	if c.resync != nil {
-		c.resync()
-	}
 }
 
 // doubtful reports whether a clock was set recently. A resync may then lack valid leases, because they look expired.

@@ -40,7 +40,7 @@ func TestEndTellsTheServersClock(t *testing.T) {
 // each full statement has a memory of its own, and ends nothing by what it lacks. One that had begun before has no end, and the source begins again.
 func TestClockPutForward(t *testing.T) {
 	var lead, running time.Duration
-	clock := &clockCheck{uptime: func() time.Duration { return running }}
+	clock := &clockCheck{uptime: func() time.Duration { return running }, resync: func() {}}
 	clock.local.Lead = func() time.Duration { return lead }
 	clock.recordLifetime(5400)
 	w := newWindow(1 << 20)
@@ -78,6 +78,19 @@ func TestClockPutForward(t *testing.T) {
 		}
 		if ends := w.pending[len(w.pending)-1].content == resyncEnd; ends != tc.ends {
 			t.Errorf("statement %d has an end: %v, want %v", i, ends, tc.ends)
+		}
+	}
+}
+
+func TestRemoteClockStepRequestsOneResync(t *testing.T) {
+	resyncs := 0
+	clock := &clockCheck{resync: func() { resyncs++ }}
+	for _, tc := range []struct {
+		skew time.Duration
+		want int
+	}{{time.Hour, 0}, {-10 * time.Minute, 0}, {-10*time.Minute + 20*time.Second, 0}, {0, 1}, {0, 1}} {
+		if clock.noteSkew(tc.skew); resyncs != tc.want {
+			t.Errorf("%d resyncs after the skew %v, want %d", resyncs, tc.skew, tc.want)
 		}
 	}
 }

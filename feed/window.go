@@ -49,7 +49,8 @@ func signal(c chan struct{}) {
 	}
 }
 
-// push appends a batch. It blocks while the batch would exceed the limit. An empty window accepts a batch of any size.
+// push appends a batch. It blocks while the batch would exceed the limit. An empty window accepts a batch of any size. If ctx ends, a batch of
+// changes is appended beyond the limit: the next run of the source may not find these changes again.
 func (w *window) push(ctx context.Context, b *batch) error {
 	for {
 		w.mu.Lock()
@@ -63,6 +64,11 @@ func (w *window) push(ctx context.Context, b *batch) error {
 		select {
 		case <-w.room:
 		case <-ctx.Done():
+			if b.content == changes {
+				w.mu.Lock()
+				w.add(b)
+				w.mu.Unlock()
+			}
 			return context.Cause(ctx)
 		}
 	}

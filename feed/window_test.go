@@ -1,6 +1,8 @@
 package feed
 
 import (
+	"context"
+	"errors"
 	"testing"
 
 	"google.golang.org/grpc/mem"
@@ -30,5 +32,21 @@ func TestNoMoreBatchesAreSentThanANodeReads(t *testing.T) {
 	errtest.Must(t, err)
 	if got := send(); got != 10 {
 		t.Errorf("%d batches are sent after 10 were acknowledged", got)
+	}
+}
+
+// A resync that is requested during an outage cancels the source while it waits for room.
+func TestCanceledSourceLosesNoChanges(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	w := newWindow(1)
+	errtest.Must(t, w.push(ctx, &batch{content: resyncBegin, body: mem.SliceBuffer("a")}))
+	for _, b := range []*batch{{content: resyncEnd, body: mem.SliceBuffer("b")}, {content: changes, body: mem.SliceBuffer("c")}} {
+		if err := w.push(ctx, b); !errors.Is(err, context.Canceled) {
+			t.Errorf("push into a full window: %v", err)
+		}
+	}
+	if len(w.pending) != 2 || w.pending[1].content != changes {
+		t.Errorf("the window has %d batches, want the first and the changes", len(w.pending))
 	}
 }
