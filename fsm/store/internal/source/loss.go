@@ -300,9 +300,11 @@ func (s *Set) NoteKept(src *Source, rec record.Record, e record.Packed) {
 	if s.Level.ChangedPools && s.isOutsidePools(src, e) {
 		return
 	}
-	// A clock that was behind has made the lease look younger, and has been corrected. Without an agent, that could have cost unread leases too.
+	// The server's clock was set forward, and the lease has run out by it. Without an agent, that could have cost unread leases too. Level 14 accepts this
+	// only if the clock is right now.
 	hasRunOutByStamp := int64(int32(uint32(s.Clock/1000)-e.Stamp())) >= int64(e.Valid())
-	if x.justLooked && hasRunOutByStamp && src.LostByClock(e.Generation(), e.Stamp(), e.Valid()) {
+	isExplained := src.LostByClock(e.Generation(), e.Stamp(), e.Valid()) && (s.Level.Facts || hasRunOutByStamp)
+	if x.justLooked && isExplained {
 		return
 	}
 	if began := src.resyncOf(e.Generation()).began; x.after < began && began <= x.began && (!x.kept.any || int32(e.Stamp()-x.kept.stamp) >= 0) {

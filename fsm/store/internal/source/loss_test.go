@@ -537,7 +537,8 @@ func TestLeaseThatRanOutByACorrectedClockShowsNoLoss(t *testing.T) {
 		"it has run out":             {0, 0, 0, false},
 		"the agent was away":         {0, 10, 0, true},
 		"it still runs":              {30, 0, 0, true},
-		"the clock has gone too far": {30, 0, 60, true},
+		"the clock has gone too far": {30, 0, 60, false},
+		"too far, without an agent":  {30, 10, 60, true},
 	} {
 		s := storetest.NewDriver()
 		s.SetLevel(level.Max)
