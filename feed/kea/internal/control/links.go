@@ -151,6 +151,8 @@ var ErrNoUpdates = errors.New(`Kea pushes no leases, because its HA hook has "se
 
 var sendsNoUpdates = regexp.MustCompile(`"send-lease-updates"\s*:\s*false`)
 
+var deletesExpired = regexp.MustCompile(`"flush-reclaimed-timer-wait-time"\s*:\s*0`)
+
 var listensOnAll = regexp.MustCompile(`"interfaces"\s*:\s*\[[^]]*"\*"`)
 
 var hasPartner = regexp.MustCompile(`"mode"\s*:\s*"(hot-standby|load-balancing)"`)
@@ -181,7 +183,7 @@ func (s *LinkReader) Parse(text *keaconfig.FlatConfig) ([]binding.Link, error) {
 	s.Database, s.Reserved, s.NoUpdates = keaconfig.ReadDatabase(text), keaconfig.ReadReservations(text), sendsNoUpdates.Match(text.Text)
 	s.setup = input.Setup{Known: s.Database.Known, Partner: hasPartner.Match(text.Text), NoUpdates: s.NoUpdates, Name: keaconfig.ReadServerName(text),
 		Database: s.Database.Identify(s.Control.machineID()), LongestLease: keaconfig.LongestLease(text), NamesInterfaces: !listensOnAll.Match(text.Text),
-		Pairs: keaconfig.ReadPairs(text), NoRelayData: notice, Skipped: serverconf.Few(skipped, "; "),
+		Pairs: keaconfig.ReadPairs(text), NoRelayData: notice, Skipped: serverconf.Few(skipped, "; "), KeepsExpired: !deletesExpired.Match(text.Text),
 		LacksSubnets: slices.ContainsFunc(skipped, func(w keaconfig.Warning) bool { return w.Loss == keaconfig.Subnets })}
 	return links, nil
 }

@@ -149,6 +149,7 @@ type Setup struct {
 	NoUpdates bool // Kea's HA hook sends no lease updates
 
 	NamesInterfaces bool // Kea listens on the interfaces that are named, and not on all ("*")
+	KeepsExpired    bool // Kea marks an expired lease as reclaimed before it deletes the lease. That is its default
 
 	Name     feed.ServerName
 	Pairs    []keaconfig.Pair

@@ -69,6 +69,25 @@ func TestDeletedWhileAClockIsAhead(t *testing.T) {
 	}
 }
 
+// TestReleasedAfterAClockStep: by default Kea marks an expired lease before it deletes it. So a deletion without that mark is a release.
+func TestReleasedAfterAClockStep(t *testing.T) {
+	h := keatest.NewHand(t, true)
+	var lead time.Duration
+	keatest.State(h.Server).Clock.Local.Lead = func() time.Duration { return lead }
+	keatest.State(h.Server).NoteSetup(input.Setup{Known: true, KeepsExpired: true})
+	rows := []record.Row{keatest.Numbered(1, keatest.SomeCLTT), keatest.Numbered(2, keatest.SomeCLTT), keatest.Numbered(3, keatest.SomeCLTT)}
+	h.Say(merge.Journal, input.Changes{Rows: rows})
+	lead = 24 * time.Hour
+	h.Now = h.Now.Add(lead)
+	for i := range rows {
+		rows[i].Valid, rows[i].Expire = 0, keatest.SomeCLTT
+	}
+	rows[1].State = record.StateReclaimed
+	rows[2].DUID = nil // the agent has only found that Kea lacks it
+	h.Say(merge.Journal, input.Changes{Rows: rows})
+	h.Holds(2, 3)
+}
+
 // TestKeasClockWasAheadBeforeTheAgentStarted: a reclaimed lease that has not run out yet shows it.
 func TestKeasClockWasAheadBeforeTheAgentStarted(t *testing.T) {
 	const now = keatest.SomeCLTT

@@ -35,7 +35,7 @@ func (c *converter) isExpired(r *record.Row) bool {
 // send sends a lease, or the end of one. noticed is when the agent learned of it, by the agent's clock.
 //
 // It sends no expiry, because a clock may have been set, and the cluster expires leases by itself. A reclaimed lease with the lifetime 0 was
-// released, and does end. A lease that Kea deleted after a clock was set does not end; if it was released, it stays until it expires.
+// released, and does end. A deletion that may be an expiry ends nothing; if it was a release, the lease stays until it expires.
 func (c *converter) send(ctx context.Context, r *record.Row, noticed time.Time) error {
 	c.Service.Leases.Note(r)
 	c.Kea.Clock.NoteLifetime(r)
@@ -44,7 +44,7 @@ func (c *converter) send(ctx context.Context, r *record.Row, noticed time.Time) 
 		return err
 	}
 	switch {
-	case c.noteCached(r, now.Unix()), r.State == record.StateReclaimed && r.Valid > 0, c.isExpired(r), c.Kea.Clock.MayHaveDeleted(r, now):
+	case c.noteCached(r, now.Unix()), r.State == record.StateReclaimed && r.Valid > 0, c.isExpired(r), c.mayBeExpiry(r, now):
 		return nil
 	case !r.Leased():
 		return c.endLease(ctx, r, now, noticed)
@@ -52,6 +52,13 @@ func (c *converter) send(ctx context.Context, r *record.Row, noticed time.Time) 
 		return nil
 	}
 	return c.sendLease(ctx, r, now)
+}
+
+// mayBeExpiry reports whether Kea may have deleted the lease only because a clock was set. A row that names its client has Kea's own state of the lease.
+func (c *converter) mayBeExpiry(r *record.Row, now time.Time) bool {
+	setup := c.Kea.Setup()
+	wasNotReclaimed := len(r.DUID) > 0 && r.State == record.StateDefault && setup != nil && setup.KeepsExpired
+	return !wasNotReclaimed && c.Kea.Clock.MayHaveDeleted(r, now)
 }
 
 // sendUncovered handles delegated prefixes that have several leases. When the newest lease of such a prefix has expired, it sends an older one that is still valid.
