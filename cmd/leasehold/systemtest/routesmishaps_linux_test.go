@@ -198,7 +198,8 @@ func (m *routesMishaps) restore() {
 	m.settle("before the backup")
 	backup, saved := filepath.Join(m.t.TempDir(), "backup"), time.Now()
 	m.node.Host.Run(m.node.Binary, "snapshot", "save", backup, "--cluster", m.node.GRPC)
-	clitest.Until(m.t, clitest.Deadline(m.t, time.Minute), "the backup is old", func() bool { return time.Since(saved) > 2*time.Second }) // times are in seconds
+	// Times are in seconds, and a change may seem one second older than it is. So the router can tell only leases apart that differ by three.
+	clitest.Until(m.t, clitest.Deadline(m.t, time.Minute), "the backup is old", func() bool { return time.Since(saved) > 3*time.Second })
 	m.grant(reused, 99, "cust2")
 	m.grant(newer, newer, "cust1")
 	m.judge("after the backup", former)
