@@ -300,16 +300,22 @@ func (s *Set) NoteKept(src *Source, rec record.Record, e record.Packed) {
 	if s.Level.ChangedPools && s.isOutsidePools(src, e) {
 		return
 	}
-	// The server's clock was set forward, and the lease has run out by it. Without an agent, that could have cost unread leases too. Level 14 accepts this
-	// only if the clock is right now.
+	// The server's clock was set forward, and the lease has run out by it. Without an agent, that could have cost unread leases too. So could a quick
+	// boot with a clock that is ahead. So either the clock must be right now, or the agent must not have restarted.
 	hasRunOutByStamp := int64(int32(uint32(s.Clock/1000)-e.Stamp())) >= int64(e.Valid())
-	isExplained := src.LostByClock(e.Generation(), e.Stamp(), e.Valid()) && (s.Level.Facts || hasRunOutByStamp)
+	isExplained := src.LostByClock(e.Generation(), e.Stamp(), e.Valid()) && (hasRunOutByStamp || (s.Level.Facts && src.isOfLastSession(e.Generation())))
 	if x.justLooked && isExplained {
 		return
 	}
 	if began := src.resyncOf(e.Generation()).began; x.after < began && began <= x.began && (!x.kept.any || int32(e.Stamp()-x.kept.stamp) >= 0) {
 		src.Trust.LostUntil, *x = max(src.Trust.LostUntil, x.until), suspicion{}
 	}
+}
+
+// isOfLastSession reports whether the agent that made the resync of this generation has made none in a later session.
+func (src *Source) isOfLastSession(gen uint8) bool {
+	of := src.resyncOf(gen)
+	return !slices.ContainsFunc(src.resyncs, func(x resync) bool { return x.Agent == of.Agent && x.began >= of.began && x.Epoch != of.Epoch })
 }
 
 // isOutsidePools reports whether the source has pools in the subnet of the IPv4 lease e, and e is outside all of these pools.

@@ -531,14 +531,15 @@ func TestPartnerThatListsItsDataAgainHasWatched(t *testing.T) {
 // A lease is reported by a clock that is a minute behind. That clock is then set, and the server's next resync lacks the lease.
 func TestLeaseThatRanOutByACorrectedClockShowsNoLoss(t *testing.T) {
 	for name, tc := range map[string]struct {
-		left, away, ahead uint32 // seconds: of the lease by its stamp, of the agent, and of the server's clock in the end
-		wantDoubt         bool
+		left, away, ahead        uint32 // seconds: of the lease by its stamp, of the agent, and of the server's clock in the end
+		isSameSession, wantDoubt bool
 	}{
-		"it has run out":             {0, 0, 0, false},
-		"the agent was away":         {0, 10, 0, true},
-		"it still runs":              {30, 0, 0, true},
-		"the clock has gone too far": {30, 0, 60, false},
-		"too far, without an agent":  {30, 10, 60, true},
+		"it has run out":                  {0, 0, 0, false, false},
+		"the agent was away":              {0, 10, 0, false, true},
+		"it still runs":                   {30, 0, 0, false, true},
+		"the clock has gone too far":      {30, 0, 60, false, true},
+		"too far, beside a running agent": {30, 0, 60, true, false},
+		"too far, without an agent":       {30, 10, 60, true, true},
 	} {
 		s := storetest.NewDriver()
 		s.SetLevel(level.Max)
@@ -549,6 +550,9 @@ func TestLeaseThatRanOutByACorrectedClockShowsNoLoss(t *testing.T) {
 		s.LookAlone(3, proof.None, "a")
 		s.Now += binding.Time(tc.away) * 1000
 		st := storetest.Run("a", 2)
+		if tc.isSameSession {
+			st.Epoch = storetest.Run("a", 1).Epoch
+		}
 		s.BeginStatement(storetest.Context(s.Store).Index+1, s.Now, "x", st)
 		end := store.StatementEnd{Now: uint32(s.Now/1000) + tc.ahead, Dated: true, DataAge: 100_000, LongestLease: 7200}
 		s.EndStatement(storetest.Context(s.Store).Index+1, s.Now, "x", st.Epoch, end)
