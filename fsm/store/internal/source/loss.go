@@ -300,16 +300,26 @@ func (s *Set) NoteKept(src *Source, rec record.Record, e record.Packed) {
 	if s.Level.ChangedPools && s.isOutsidePools(src, e) {
 		return
 	}
-	// The server's clock was set forward, and the lease has run out by it. Without an agent, that could have cost unread leases too. So could a quick
-	// boot with a clock that is ahead. So either the clock must be right now, or the agent must not have restarted.
-	hasRunOutByStamp := int64(int32(uint32(s.Clock/1000)-e.Stamp())) >= int64(e.Valid())
-	isExplained := src.LostByClock(e.Generation(), e.Stamp(), e.Valid()) && (hasRunOutByStamp || (s.Level.Facts && src.isOfLastSession(e.Generation())))
-	if x.justLooked && isExplained {
+	// If the agent was away, a clock that was set forward could have cost unread leases too.
+	if x.justLooked && s.isEndedByClockStep(src, e) {
 		return
 	}
 	if began := src.resyncOf(e.Generation()).began; x.after < began && began <= x.began && (!x.kept.any || int32(e.Stamp()-x.kept.stamp) >= 0) {
 		src.Trust.LostUntil, *x = max(src.Trust.LostUntil, x.until), suspicion{}
 	}
+}
+
+// isEndedByClockStep reports whether the server lacks the lease e only because its clock was set forward.
+func (s *Set) isEndedByClockStep(src *Source, e record.Packed) bool {
+	if !src.LostByClock(e.Generation(), e.Stamp(), e.Valid()) {
+		return false
+	}
+	ageByClusterTime := int32(uint32(s.Clock/1000) - e.Stamp())
+	if int64(ageByClusterTime) >= int64(e.Valid()) {
+		return true // the step has corrected a slow clock
+	}
+	// The clock is ahead now. If the agent has restarted too, a power cut may have taken leases that it had not read.
+	return s.Level.Facts && src.isOfLastSession(e.Generation())
 }
 
 // isOfLastSession reports whether the agent that made the resync of this generation has made none in a later session.
