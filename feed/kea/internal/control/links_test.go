@@ -182,6 +182,24 @@ func TestKeaThatRecordsNoRelays(t *testing.T) {
 	}
 }
 
+// Without a flush timer, Kea deletes an expired lease at once. Such a deletion looks like a release.
+func TestKeaThatKeepsNoExpiredLeases(t *testing.T) {
+	for timers, want := range map[string]bool{
+		``:                                        true,
+		`"flush-reclaimed-timer-wait-time": 20`:   true,
+		`"reclaim-timer-wait-time": 0`:            true,
+		`"flush-reclaimed-timer-wait-time" : 0`:   false,
+		"\"flush-reclaimed-timer-wait-time\":\n0": false,
+	} {
+		s := &control.LinkReader{Logger: slog.New(slog.DiscardHandler)}
+		_, err := s.Parse(keaconfig.Plain("test", []byte(`{"Dhcp6": {"subnet6": [], "expired-leases-processing": {`+timers+`}}}`)))
+		errtest.Must(t, err)
+		if got := s.Setup().KeepsExpired; got != want {
+			t.Errorf("{%s}: KeepsExpired is %v, want %v", timers, got, want)
+		}
+	}
+}
+
 // TestSubnetsInADatabase: a configuration file that does not have all of Kea's subnets removes no link, and people are told what to do.
 func TestSubnetsInADatabase(t *testing.T) {
 	const subnets = `"subnet6": [{"id": 1, "subnet": "2001:db8::/64"}]`
