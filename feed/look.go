@@ -40,6 +40,8 @@ type Proof struct {
 	// Contact is, with ByUpdates, the newest time at which the server is known to have heard all its partners in a working pair; zero if there
 	// is none. With PARTNER_APART, it is when the server was seen to lose contact; zero if that is not known.
 	Contact time.Time
+	// InContact means, with PARTNER_APART, that the pair works. The source only cannot show that the partner sends its leases.
+	InContact bool
 	// PartnerDown means, with PARTNER_SHARED and without ByUpdates, that an operator has told the server that its partners are down.
 	PartnerDown bool
 	// Database identifies, with PARTNER_SHARED, the database that was read; 0: none. A proof counts for another agent only if both have the same.
@@ -115,7 +117,7 @@ func (s *session) look(ctx context.Context, request *ingestv1.Look) *ingestv1.Lo
 		return &ingestv1.Looked{}
 	}
 	out := &ingestv1.Looked{Checked: p.Checked, Partner: p.Partner, ByUpdates: p.ByUpdates, PartnerDown: p.PartnerDown, Database: p.Database, Holds: holds,
-		Unwritten: p.Unwritten}
+		Unwritten: p.Unwritten, InContact: p.InContact}
 	if !p.Began.IsZero() {
 		out.AgeMs = new(milliseconds(asked.Sub(p.Began) + time.Millisecond - 1)) // rounded up: 0 means that the look began after the request
 	}

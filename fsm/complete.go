@@ -22,7 +22,7 @@ import (
 //	          64 means that the field "more" is present; 128 means that the field "state" is present (from level 15 on)
 //	left out  the number of prefixes as a varint, then the prefixes
 //	more      only with flag 64: Database and Contact in 8 octets each, then Replaces, encoded like the agent
-//	state     only with flag 128: Watch in 1 octet, then Unwritten as a varint
+//	state     only with flag 128: Watch in 1 octet, plus 128 for InContact; then Unwritten as a varint
 const (
 	recordPartner  = 3
 	recordPolls    = 4
@@ -31,6 +31,8 @@ const (
 	recordPartner4 = 32
 	recordMore     = 64
 	recordState    = 128
+
+	stateInContact = 128
 )
 
 // AppendComplete appends a log entry with the newest looks of agents (a look is an agent's check of its DHCP server): see store.Store.Complete. The entry
@@ -48,7 +50,7 @@ func AppendComplete(dst []byte, limit uint32, records []proof.Record) (entry []b
 		if r.Database != 0 || r.Contact != 0 || r.Replaces != "" {
 			flags |= recordMore
 		}
-		if r.Watch != proof.NoWatch || r.Unwritten != 0 {
+		if r.Watch != proof.NoWatch || r.Unwritten != 0 || r.InContact {
 			flags |= recordState
 		}
 		if r.Polls {
@@ -69,7 +71,11 @@ func AppendComplete(dst []byte, limit uint32, records []proof.Record) (entry []b
 			dst = appendText(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, r.Database), uint64(r.Contact)), r.Replaces)
 		}
 		if flags&recordState != 0 {
-			dst = binary.AppendUvarint(append(dst, byte(r.Watch)), r.Unwritten)
+			state := byte(r.Watch)
+			if r.InContact {
+				state |= stateInContact
+			}
+			dst = binary.AppendUvarint(append(dst, state), r.Unwritten)
 		}
 	}
 	return dst, records
@@ -114,7 +120,8 @@ func (c *cursor) record(on level.Switches) proof.Record {
 		r.Database, r.Contact, r.Replaces = c.uint64("database"), binding.Time(c.uint64("contact")), string(c.octets(MaxSource, "replaced agent"))
 	}
 	if flags&recordState != 0 {
-		r.Watch, r.Unwritten = proof.Watch(c.octet("watch")), c.uvarint("unwritten file")
+		state := c.octet("watch")
+		r.Watch, r.InContact, r.Unwritten = proof.Watch(state&^stateInContact), state&stateInContact != 0, c.uvarint("unwritten file")
 	}
 	if r.Watch > proof.Watching {
 		c.fail("watch")

@@ -20,7 +20,7 @@ func TestRecordsThatDoNotFitAreLeftForTheNextEntry(t *testing.T) {
 	}
 }
 
-// TestGoldenOfLevel15 checks two features of format level 15: the endless grace time, and the encoding of a record's Watch and Unwritten.
+// TestGoldenOfLevel15 checks two features of format level 15: the endless grace time, and the encoding of a record's state.
 func TestGoldenOfLevel15(t *testing.T) {
 	for set, want := range map[time.Duration]time.Duration{24 * time.Hour: store.EndlessGrace, time.Hour: time.Hour, 0: 0} {
 		f, b := newAtFloor(Config{}), newLog(t)
@@ -37,10 +37,10 @@ func TestGoldenOfLevel15(t *testing.T) {
 			t.Errorf("24 hours that are set at level 15 become %v", v.Grace())
 		}
 	}
-	record := proof.Record{Source: 1, Agent: "a", Watch: proof.Starting, Unwritten: 0x8fffe}
+	record := proof.Record{Source: 1, Agent: "a", Watch: proof.Starting, Unwritten: 0x8fffe, InContact: true}
 	entry, _ := AppendComplete(nil, 0, []proof.Record{record})
 	payload := entry[entryHeader+1:]
-	if want := "\x01\x01a\x00\x80\x00\x01\xfe\xff\x23"; string(payload) != want {
+	if want := "\x01\x01a\x00\x80\x00\x81\xfe\xff\x23"; string(payload) != want {
 		t.Errorf("the record is written as %x, want %x", payload, want)
 	}
 	for level, isValid := range map[uint32]bool{14: false, 15: true} {

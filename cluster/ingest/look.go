@@ -129,7 +129,7 @@ func (l *localSession) takeLooked(in *ingestv1.Looked, sinceHello time.Duration)
 	}
 	if age := in.GetAgeMs(); in.AgeMs != nil && age < uint64(r.clock) && !in.GetHolds() {
 		k.newest = proof.Record{Complete: max(k.newest.Complete, r.clock-binding.Time(age)), Partner: look.Partner, Polls: age > 0, LeftOut: look.LeftOut,
-			Database: look.Database}
+			Database: look.Database, InContact: look.Partner == proof.Apart && in.GetInContact()}
 		isPaired := look.Partner == proof.Updated || look.Partner == proof.Apart
 		if heard := max(age, in.GetContactAgeMs()); in.ContactAgeMs != nil && isPaired && heard < uint64(r.clock) {
 			k.newest.Contact = r.clock - binding.Time(heard)

@@ -260,6 +260,8 @@ func (s *Service) records(sessions []*localSession) (records []proof.Record) {
 		r.Replaces = replacedAgent(status.Agents, connected[l.session.Source], l.follows)
 		if fsm.SwitchesAt(s.sessions.Level()).Watches {
 			l.describeWatch(v, &r)
+		} else {
+			r.InContact = false // older levels cannot store it
 		}
 		looking[r.Source] = l.looks.takes
 		if other, twice := oldest[name{r.Source, r.Agent}]; twice {

@@ -125,6 +125,7 @@ type Record struct {
 	// The following fields are used from format level 15 on.
 	Watch     Watch
 	Unwritten uint64 // the epoch of the agent's session, if its server runs without writing its lease file; else 0
+	InContact bool   // with Apart: the pair works, and the agent only cannot show that the partner sends its leases
 }
 
 // HasLook reports whether the record has data about a look, which is an agent's check of its server. If not, only the fields Watch and Unwritten carry

@@ -247,7 +247,10 @@ type Looked struct {
 	Holds bool `protobuf:"varint,9,opt,name=holds,proto3" json:"holds,omitempty"`
 	// The server runs, but does not write its lease file, so it loses leases when it stops. The cluster keeps that until a Looked has age_ms
 	// without it. If the feeder begins a new epoch before, its resync counts as one after a loss.
-	Unwritten     bool `protobuf:"varint,10,opt,name=unwritten,proto3" json:"unwritten,omitempty"`
+	Unwritten bool `protobuf:"varint,10,opt,name=unwritten,proto3" json:"unwritten,omitempty"`
+	// With PARTNER_APART: the pair works, and the feeder only cannot show that the partner sends its leases. Otherwise the cluster
+	// assumes a split, in which the servers may have given one address to two clients.
+	InContact     bool `protobuf:"varint,11,opt,name=in_contact,json=inContact,proto3" json:"in_contact,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -348,6 +351,13 @@ func (x *Looked) GetHolds() bool {
 func (x *Looked) GetUnwritten() bool {
 	if x != nil {
 		return x.Unwritten
+	}
+	return false
+}
+
+func (x *Looked) GetInContact() bool {
+	if x != nil {
+		return x.InContact
 	}
 	return false
 }
@@ -532,7 +542,7 @@ const file_ingest_v1_look_proto_rawDesc = "" +
 	"\taddresses\x18\x01 \x03(\fR\taddresses\x12-\n" +
 	"\x12hardware_addresses\x18\x02 \x03(\fR\x11hardwareAddresses\x12\x1d\n" +
 	"\n" +
-	"client_ids\x18\x03 \x03(\fR\tclientIds\"\x87\x03\n" +
+	"client_ids\x18\x03 \x03(\fR\tclientIds\"\xa6\x03\n" +
 	"\x06Looked\x12\x1a\n" +
 	"\x06age_ms\x18\x01 \x01(\x04H\x00R\x05ageMs\x88\x01\x01\x123\n" +
 	"\achecked\x18\x02 \x01(\v2\x19.leasehold.ingest.v1.KeysR\achecked\x126\n" +
@@ -545,7 +555,9 @@ const file_ingest_v1_look_proto_rawDesc = "" +
 	"\fpartner_down\x18\b \x01(\bR\vpartnerDown\x12\x14\n" +
 	"\x05holds\x18\t \x01(\bR\x05holds\x12\x1c\n" +
 	"\tunwritten\x18\n" +
-	" \x01(\bR\tunwrittenB\t\n" +
+	" \x01(\bR\tunwritten\x12\x1d\n" +
+	"\n" +
+	"in_contact\x18\v \x01(\bR\tinContactB\t\n" +
 	"\a_age_msB\x11\n" +
 	"\x0f_contact_age_ms\"V\n" +
 	"\fProveRequest\x12-\n" +

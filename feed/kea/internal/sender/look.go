@@ -95,7 +95,7 @@ func (l *look) proveByList(ctx context.Context) (proof feed.Proof) {
 		}
 	}
 	proof.Began = l.progress.list.began
-	if l.listedApart = l.isSharedByHA() && !l.progress.list.informed; l.listedApart {
+	if l.listedApart = l.isInContact() && !l.progress.list.informed; l.listedApart {
 		l.run.Kea.PollSoon.Raise() // the inputs find that Kea has caught up, and make a list
 	}
 	return proof
@@ -136,21 +136,20 @@ func (l *look) describePartner(p *feed.Proof) {
 		}
 	case !paired:
 		p.Partner = ingestv1.Partner_PARTNER_NONE
-	case l.isSharedByHA() && !l.listedApart:
+	case l.isInContact() && !l.listedApart && setup.Known:
 		p.Partner, p.ByUpdates, p.Contact = ingestv1.Partner_PARTNER_SHARED, true, l.status.Contact
 	default:
-		p.Partner = ingestv1.Partner_PARTNER_APART
+		p.Partner, p.InContact = ingestv1.Partner_PARTNER_APART, l.isInContact() && !l.listedApart
 		if l.status != nil {
 			p.Contact = l.status.ContactLost
 		}
 	}
 }
 
-// isSharedByHA reports whether Kea believes that its HA partner sends it each lease. The partner may have stopped that already.
-func (l *look) isSharedByHA() bool {
+// isInContact reports whether Kea believes that its pair works, and lease updates are not known to be off. The partner may have stopped already.
+func (l *look) isInContact() bool {
 	pairWorks := l.fresh && l.status.Process && l.status.Paired() && l.status.Informed()
-	sendsUpdates := l.progress.setup.Known && !l.progress.setup.NoUpdates
-	return pairWorks && sendsUpdates && l.run.Kea.PairState() != ""
+	return pairWorks && !l.progress.setup.NoUpdates && l.run.Kea.PairState() != ""
 }
 
 // flushRequest asks the run to send the leases that a look has found, and to flush.

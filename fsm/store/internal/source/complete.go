@@ -237,7 +237,8 @@ func (s *Set) recordLook(src *Source, r proof.Record) {
 	}
 	a := c.edit(r.Agent)
 	a.needsResync, r.Replaces, r.Contact = a.needsResync || returns, "", min(r.Contact, s.Clock)
-	r.Watch, r.Unwritten = proof.NoWatch, 0
+	isSplit := (r.Partner == proof.Apart || r.Partner == proof.Down) && !r.InContact
+	r.Watch, r.Unwritten, r.InContact = proof.NoWatch, 0, false
 	r.Source, r.Sole, r.Runs, r.Complete = 0, false, r.Runs || a.Runs, max(a.Complete, min(r.Complete, s.Clock))
 	if a.Partner == proof.Updated && r.Partner != proof.Updated {
 		// Use the time of this look, and not of the previous look. The previous look may be long ago, for example after an outage of the cluster, and the
@@ -246,7 +247,7 @@ func (s *Set) recordLook(src *Source, r proof.Record) {
 		a.copiedUntil = a.Contact
 	}
 	a.contactLost = max(a.contactLost, contactLost)
-	if s.Level.Facts && (r.Partner == proof.Apart || r.Partner == proof.Down) {
+	if s.Level.Facts && isSplit {
 		a.apartUntil = r.Complete
 	}
 	a.hadUpdates = a.hadUpdates || r.Partner == proof.Updated
