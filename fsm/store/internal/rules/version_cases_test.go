@@ -92,6 +92,8 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 		{"the same before a restart", single | pair | database, [][]report{both(seen, old, 0), both(reloaded, movedBehind, -597)}, movedBehind},
 		{"the same, read when the clock is right again", single | pair | database, [][]report{both(seen, old, 0), both(listed, movedBehind, 0)}, movedBehind},
 		{"the partner lists the lease from before that move", pair, [][]report{at(a, seen, movedBehind, -600), at(b, listed, old, 0)}, movedBehind},
+		{"the server fetches that lease when its clock is right again", pair,
+			[][]report{at(b, seen, old, 0), at(a, seen, movedBehind, -600), at(a, seen, old, 0)}, movedBehind},
 		{"an agent catches up, and its clock is corrected meanwhile", pair,
 			[][]report{at(a, seen, old, 0), at(a, seen, other, 0), at(b, seen, old, -60), at(b, seen, other, 0)}, other},
 		{"a clock is set back between a renewal and a move, and the partner's agent is late", pair, [][]report{
