@@ -15,14 +15,15 @@ import (
 	"github.com/leasehold/leasehold/internal/test/errtest"
 )
 
-// damage changes one octet of a file, counted from its beginning or, below 0, from its end. Octet 0 halves the file.
+// damage changes one octet of a file, counted from its beginning or, below 0, from its end. Octet 0 cuts the file off.
 func damage(t *testing.T, path string, at int) {
 	t.Helper()
 	b, err := os.ReadFile(path)
 	errtest.Must(t, err)
 	switch {
 	case at == 0:
-		b = b[:len(b)/2]
+		// The second half of raft.db may be unused, and its loss is no damage. But bbolt uses at least four pages.
+		b = b[:min(len(b)/2, 3*os.Getpagesize())]
 	case at > 0:
 		b[at] ^= 0x10
 	default:
