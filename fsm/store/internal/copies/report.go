@@ -108,7 +108,7 @@ func (all Facts) isLater(by *Reporter, r, same, held, latest *Fact, ipv4 bool) b
 		return true // the client has just renewed, whatever the clocks say
 	case latest.End == NoEnd && r.IsOfClient(latest) && r.IsCopyOf(latest):
 		return true
-	case by.Server.HasPartner && r.At < latest.At-rounding && all.mayBeFormer(by, r, latest):
+	case by.Server.HasPartner && r.At < latest.At-rounding && all.hasHad(r):
 		return false // a pair keeps the lease with the later stamp, so it goes back if a clock that was behind has stamped the latest lease
 	}
 	return r.stampAfter(latest) >= 0 || r.At > latest.At
@@ -119,18 +119,9 @@ func (x *Fact) renewsOlder(same, latest *Fact) bool {
 	return same != nil && same != latest && x.stampAfter(same) > 0
 }
 
-// mayBeFormer reports whether the server of r has had that client and port before. The fact that shows this may have run out. So any port of the
-// latest lease's client counts too, if the agent has missed no move since that lease, and its clock is right.
-func (all Facts) mayBeFormer(by *Reporter, r, latest *Fact) bool {
-	if r.IsOfClient(latest) && latest.Session == by.Session && r.hasTrueStamp() {
-		return true
-	}
+// hasHad reports whether the server of r has reported that client before, and not only at other ports.
+func (all Facts) hasHad(r *Fact) bool {
 	return all.has(func(x *Fact) bool { return x.Server == r.Server && x.IsOfClient(r) && x.mayBeAtPortOf(r) })
-}
-
-// hasTrueStamp reports whether the stamp of x and its age give the same time, as they do if the agent's clock is right.
-func (x *Fact) hasTrueStamp() bool {
-	return distance(Time(x.Stamp)*1000, x.LastTransaction) < record.AgeSlack
 }
 
 // NoteLease records that the reporter's server has the lease r. The lease becomes that server's present copy (Fact.Held). The caller must set r.Stamp
@@ -212,8 +203,9 @@ func (x *Fact) repeat(by *Reporter, r *Fact, isLater bool, now Time) {
 
 // renew updates x from the report r. Both have the same client and port, but r is another transaction.
 func (x *Fact) renew(by *Reporter, r *Fact, isLater bool) {
+	hasTrueStamp := distance(Time(r.Stamp)*1000, r.LastTransaction) < record.AgeSlack
 	// In a pair, only a transaction that is certainly newer may shorten a lease. If r may be older than x, keep the later time and the later expiry.
-	if by.Server.HasPartner && (r.At < x.At || !r.hasTrueStamp()) {
+	if by.Server.HasPartner && (r.At < x.At || !hasTrueStamp) {
 		r.At, r.LastTransaction = max(r.At, x.At), max(r.LastTransaction, x.LastTransaction)
 		if r.Expiry() < x.Expiry() && x.Valid != binding.Infinity {
 			r.Valid = uint32((x.Expiry() - r.LastTransaction + 999) / 1000)

@@ -37,6 +37,7 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 		"a line holds up the client before, whose copy is dated a second earlier":       pair,
 		"the same, or the client has returned in that second":                           pair,
 		"the same, read when the clock is right again":                                  pair,
+		"the server fetches that lease when its clock is right again":                   pair,
 		"the agents come late with a lease from the future, and with the move after it": pair,
 		"the same with a change of hands, and agents that come late":                    pair,
 		"a clock is corrected between a renewal and a move in the next second":          single | pair | database,
@@ -96,6 +97,7 @@ func TestWhoseLeaseIsTrue(t *testing.T) {
 			[][]report{at(b, seen, old, 0), at(a, seen, movedBehind, -600), at(a, seen, old, 0)}, movedBehind},
 		{"an agent catches up, and its clock is corrected meanwhile", pair,
 			[][]report{at(a, seen, old, 0), at(a, seen, other, 0), at(b, seen, old, -60), at(b, seen, other, 0)}, other},
+		{"the same with a move, while the partner's agent is away", pair, [][]report{at(b, seen, old, -60), at(b, seen, moved, 0)}, moved},
 		{"a clock is set back between a renewal and a move, and the partner's agent is late", pair, [][]report{
 			at(a, seen, version{1, 1, -4}, 4), at(a, seen, moved, 0), at(b, seen, version{1, 1, -4}, 0), at(b, seen, moved, 0)}, moved},
 		{"a standby that is behind repeats the old lease, before the new one is listed", pair,
