@@ -290,7 +290,8 @@ func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 	}
 	// Treat an end in a resync as some seconds older than reported. Kea does not store the time of an end, so the agent estimates it, and the estimate is
 	// on the late side.
-	if by.IsListing && by.Server.Runs {
+	isHistory := by.IsListing && by.Server.Runs
+	if isHistory {
 		r.EndAt -= record.AgeSlack - record.HalfSecond
 	}
 	followsCopy := isOfHeld && (held.Memory == by.Memory || !by.IsListing)
@@ -306,13 +307,17 @@ func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 			continue
 		}
 		// If the end has a later stamp than the lease x, the agent has missed a renewal. Advance x to that renewal.
-		if missed := Time(r.stampAfter(x)) * 1000; r.Stamp != 0 && missed > 0 && !x.Renewed {
+		missed := Time(r.stampAfter(x)) * 1000
+		hasLaterStamp := r.Stamp != 0 && missed > 0
+		if hasLaterStamp && !x.Renewed {
 			x.Stamp, x.At = r.Stamp, min(x.At+missed, max(x.At, reported))
 		}
+		// An end that is only listed again keeps its time. A slow clock would date it after the client's return at the partner.
+		isNewEnd := hasLaterStamp || !isHistory
 		if x.Held || x.End < r.End || x.isInferred() {
 			x.end(max(x.End, r.End), r.Reason, r.EndAt, now)
 			x.Delay = r.Delay
-		} else if x.End == r.End {
+		} else if x.End == r.End && isNewEnd {
 			x.EndAt = max(x.EndAt, r.EndAt)
 		}
 	}

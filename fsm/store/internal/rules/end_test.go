@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/internal/level"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/fsm/store/internal/storetest"
+	"github.com/leasehold/leasehold/internal/proof"
 )
 
 var (
@@ -62,6 +63,57 @@ func TestClientReturnsWhileTheAgentRestarts(t *testing.T) {
 				want = 1
 			}
 			s.WantLeases(t, fmt.Sprintf("%v after %d ms", reason, later), want)
+		}
+	}
+}
+
+// A client releases its lease, and gets it again at a while the agent of b is down. That agent then lists a release, and dates it just now.
+// Only a later stamp shows that the client has released once more. Otherwise the clock of b may be behind.
+func TestListedReleaseDoesNotEndTheReturn(t *testing.T) {
+	for listed, wantKept := range map[string]bool{"no stamp": true, "the first stamp": true, "a later stamp": false} {
+		s, a, b := storetest.NewPair()
+		first := storetest.Host4(storetest.PairAddress, 1, s.Now)
+		s.Send("x", a.Epoch, first)
+		s.Send("x", b.Epoch, first)
+		s.LookAfter(10_000, "a", "b")
+		release := s.EndOf(first, binding.Released)
+		s.Send("x", a.Epoch, release)
+		s.Send("x", b.Epoch, release)
+		s.LookAlone(60, proof.Apart, "a")
+		second := storetest.Host4(storetest.PairAddress, 1, s.Now)
+		s.Send("x", a.Epoch, second)
+		s.LookAlone(20, proof.Apart, "a")
+		release.Binding.LastTransaction = s.Now
+		release.Binding.Stamp = map[string]uint32{"the first stamp": first.Binding.Stamp, "a later stamp": second.Binding.Stamp + 10}[listed]
+		s.State("x", storetest.Run("b", 3), release)
+		if isKept := storetest.Sources(s.Store).ByName["x"].Leases == 1; isKept != wantKept {
+			t.Errorf("the release has %s, and the lease is kept: %v", listed, isKept)
+		}
+	}
+}
+
+// A decline names no client. While a pair is apart, it may be that of the partner's client. So the lease stays until its client takes another.
+func TestDeclineWhileThePartnerIsDown(t *testing.T) {
+	for _, seconds := range []int{1, 2} { // from the first lease to the next
+		s, _, b := storetest.NewPair()
+		s.LookAlone(10, proof.Apart, "a", "b")
+		grant := storetest.Grant6(1, s.Now)
+		grant.Binding.IAID = 1
+		s.Send("x", b.Epoch, grant)
+		s.LookAlone(seconds, proof.Apart, "a", "b")
+		decline := s.EndOf(grant, binding.Declined)
+		decline.Binding.DUID = nil
+		s.Send("x", b.Epoch, decline)
+		_, isKept := s.Active(1)
+		knownCase(t, !isKept, "the client takes no other lease")
+		next := storetest.Grant6(2, s.Now)
+		next.Binding.DUID, next.Binding.IAID = grant.Binding.DUID, 1
+		s.Send("x", b.Epoch, next)
+		s.LookAlone(2, proof.Apart, "a", "b")
+		if _, isKept = s.Active(1); seconds == 1 {
+			knownCase(t, !isKept, "the next lease may be of the same transaction")
+		} else if isKept {
+			t.Error("the declined lease stays, although its client has another")
 		}
 	}
 }
