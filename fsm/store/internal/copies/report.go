@@ -79,16 +79,20 @@ func (by *Reporter) LacksAge(lastTransaction, now Time) bool {
 
 // date returns the value for Fact.At of the reported lease r. The parameter "latest" is the latest lease of the same server, or nil.
 func (by *Reporter) date(r, latest *Fact, now Time) Time {
-	ahead := Time(int32(r.Stamp-uint32(now/1000))) * 1000
 	switch {
 	case !by.LacksAge(r.LastTransaction, now):
 		return r.LastTransaction
-	case ahead <= rounding:
-		return min(r.LastTransaction, now/1000*1000+ahead)
+	case r.stampTime(now) <= now/1000*1000+rounding:
+		return min(r.LastTransaction, r.stampTime(now))
 	case latest != nil && (r.stampAfter(latest) > 0 || !r.IsOfClient(latest)):
 		return latest.At + 1
 	}
 	return 0
+}
+
+// stampTime returns the stamp of x as the time that is nearest to now.
+func (x *Fact) stampTime(now Time) Time {
+	return (now/1000 + Time(int32(x.Stamp-uint32(now/1000)))) * 1000
 }
 
 // isLater reports whether the reported lease r is later than the latest lease of its server. If it is not, the server has returned to older data, or the
@@ -290,9 +294,12 @@ func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 	}
 	// Treat an end in a resync as some seconds older than reported. Kea does not store the time of an end, so the agent estimates it, and the estimate is
 	// on the late side.
-	isHistory := by.IsListing && by.Server.Runs
-	if isHistory {
+	if by.IsListing && by.Server.Runs {
 		r.EndAt -= record.AgeSlack - record.HalfSecond
+		// A clock that is behind dates an old end too late, perhaps after the client's return at the partner. The stamp is from before that fault.
+		if r.Stamp != 0 {
+			r.EndAt = min(r.EndAt, r.stampTime(now)+rounding)
+		}
 	}
 	followsCopy := isOfHeld && (held.Memory == by.Memory || !by.IsListing)
 	isKnown := false
@@ -307,17 +314,13 @@ func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 			continue
 		}
 		// If the end has a later stamp than the lease x, the agent has missed a renewal. Advance x to that renewal.
-		missed := Time(r.stampAfter(x)) * 1000
-		hasLaterStamp := r.Stamp != 0 && missed > 0
-		if hasLaterStamp && !x.Renewed {
+		if missed := Time(r.stampAfter(x)) * 1000; r.Stamp != 0 && missed > 0 && !x.Renewed {
 			x.Stamp, x.At = r.Stamp, min(x.At+missed, max(x.At, reported))
 		}
-		// An end that is only listed again keeps its time. A slow clock would date it after the client's return at the partner.
-		isNewEnd := hasLaterStamp || !isHistory
 		if x.Held || x.End < r.End || x.isInferred() {
 			x.end(max(x.End, r.End), r.Reason, r.EndAt, now)
 			x.Delay = r.Delay
-		} else if x.End == r.End && isNewEnd {
+		} else if x.End == r.End {
 			x.EndAt = max(x.EndAt, r.EndAt)
 		}
 	}

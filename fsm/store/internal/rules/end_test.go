@@ -2,6 +2,7 @@ package rules_test
 
 import (
 	"fmt"
+	"net/netip"
 	"testing"
 
 	"github.com/leasehold/leasehold/fsm/binding"
@@ -67,27 +68,45 @@ func TestClientReturnsWhileTheAgentRestarts(t *testing.T) {
 	}
 }
 
-// A client releases its lease, and gets it again at a while the agent of b is down. That agent then lists a release, and dates it just now.
-// Only a later stamp shows that the client has released once more. Otherwise the clock of b may be behind.
+// A client releases its lease, and gets it again at a while b is down. Then b boots with its clock behind, and dates the release just now.
 func TestListedReleaseDoesNotEndTheReturn(t *testing.T) {
-	for listed, wantKept := range map[string]bool{"no stamp": true, "the first stamp": true, "a later stamp": false} {
+	for happened, tc := range map[string]struct {
+		ports   []string
+		valid   uint32
+		isInUse bool
+	}{
+		"a release":                    {[]string{"P"}, 1000, true},
+		"a move before the release":    {[]string{"P", "Q"}, 1000, true},
+		"the first lease is forgotten": {[]string{"P"}, 30, true},
+		"a second release":             {[]string{"P"}, 1000, false},
+	} {
 		s, a, b := storetest.NewPair()
-		first := storetest.Host4(storetest.PairAddress, 1, s.Now)
-		s.Send("x", a.Epoch, first)
-		s.Send("x", b.Epoch, first)
-		s.LookAfter(10_000, "a", "b")
-		release := s.EndOf(first, binding.Released)
+		var lease binding.Change
+		grant := func(port string, valid uint32, epochs ...uint64) {
+			lease = storetest.Grant4(binding.Lease4{Address: netip.MustParseAddr(storetest.PairAddress), HardwareType: 1, HardwareAddress: []byte{1},
+				RelayAgentInfo: []byte("\x01\x01" + port)}, s.Now)
+			lease.Binding.Valid = valid
+			for _, epoch := range epochs {
+				s.Send("x", epoch, lease)
+			}
+		}
+		for _, port := range tc.ports {
+			grant(port, tc.valid, a.Epoch, b.Epoch)
+			s.LookAfter(10_000, "a", "b")
+		}
+		release := s.EndOf(lease, binding.Released)
+		release.Binding.Stamp = lease.Binding.Stamp
 		s.Send("x", a.Epoch, release)
 		s.Send("x", b.Epoch, release)
-		s.LookAlone(60, proof.Apart, "a")
-		second := storetest.Host4(storetest.PairAddress, 1, s.Now)
-		s.Send("x", a.Epoch, second)
+		s.LookAfter(60_000, "a", "b")
+		grant("Q", 1000, a.Epoch)
 		s.LookAlone(20, proof.Apart, "a")
-		release.Binding.LastTransaction = s.Now
-		release.Binding.Stamp = map[string]uint32{"the first stamp": first.Binding.Stamp, "a later stamp": second.Binding.Stamp + 10}[listed]
+		if release.Binding.LastTransaction = s.Now; !tc.isInUse {
+			release.Binding.Stamp = lease.Binding.Stamp
+		}
 		s.State("x", storetest.Run("b", 3), release)
-		if isKept := storetest.Sources(s.Store).ByName["x"].Leases == 1; isKept != wantKept {
-			t.Errorf("the release has %s, and the lease is kept: %v", listed, isKept)
+		if isKept := storetest.Sources(s.Store).ByName["x"].Leases == 1; isKept != tc.isInUse {
+			t.Errorf("%s: the lease is kept: %v", happened, isKept)
 		}
 	}
 }
