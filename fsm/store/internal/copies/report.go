@@ -270,8 +270,12 @@ func (x *Fact) TakeBack() {
 func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 	held, _ := all.own(by.Server)
 	r.Server, r.End, r.Seen, r.Origin = by.Server, by.kindOf(r.Reason), now, Origin{Memory: by.Memory, Session: by.Session}
+	reported := r.EndAt
+	isSameData := held != nil && (held.Memory == by.Memory || !by.IsListing)
+	mayBeMeant := func(x *Fact) bool { return x.At <= reported+rounding || (r.Stamp != 0 && x.Stamp == r.Stamp) }
 	if len(r.DUID) == 0 {
-		if held == nil {
+		// After a restore, the end may be that of an earlier client.
+		if held == nil || (!isSameData && !mayBeMeant(held)) {
 			return
 		}
 		// The pair had lost contact, so the decline may come from another client, which got the address from the partner. So mark this server's lease only
@@ -282,7 +286,6 @@ func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 		}
 		r.DUID, r.IAID, r.ClientID = held.DUID, held.IAID, held.ClientID
 	}
-	reported := r.EndAt
 	isOfHeld := held != nil && held.IsOfClient(r)
 	switch {
 	case held == nil || isOfHeld || !held.mayBeAtPartner():
@@ -301,7 +304,7 @@ func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 			r.EndAt = min(r.EndAt, r.stampTime(now)+rounding)
 		}
 	}
-	followsCopy := isOfHeld && (held.Memory == by.Memory || !by.IsListing)
+	followsCopy := isOfHeld && isSameData
 	isKnown := false
 	for i := range *all {
 		x := &(*all)[i]
@@ -309,8 +312,7 @@ func (all *Facts) NoteEnd(by *Reporter, r *Fact, now Time) {
 			continue
 		}
 		isKnown = true
-		isNamed := r.Stamp != 0 && x.Stamp == r.Stamp
-		if !followsCopy && !isNamed && x.At > reported+rounding {
+		if !followsCopy && !mayBeMeant(x) {
 			continue
 		}
 		// If the end has a later stamp than the lease x, the agent has missed a renewal. Advance x to that renewal.
