@@ -96,14 +96,11 @@ func (x *Fact) stampTime(now Time) Time {
 }
 
 // isLater reports whether the reported lease r is later than the latest lease of its server. If it is not, the server has returned to older data, or the
-// report is a repetition. The parameter "same" is the result of Facts.find. The parameters "held" and "latest" are the results of Facts.own.
-func (all Facts) isLater(by *Reporter, r, same, held, latest *Fact, ipv4 bool) bool {
-	renewsHeld := held != nil && held.IsOfClient(r) && held.isAtPortOf(r)
+// report is a repetition. The parameter "same" is the result of Facts.find. The parameter "latest" is a result of Facts.own.
+func (all Facts) isLater(by *Reporter, r, same, latest *Fact) bool {
 	switch {
 	case latest == nil:
 		return true
-	case ipv4 && renewsHeld && same.Passed && latest.HasPort && same.IsOfClient(latest):
-		return false // the client has not moved back to its old port: a renewal by unicast only repeats the port that the server has stored
 	case !by.Server.HasPartner && (!by.IsListing || (latest.Memory == by.Memory && !latest.isLacking())):
 		return true
 	case same != nil && same.Stamp == r.Stamp:
@@ -116,6 +113,19 @@ func (all Facts) isLater(by *Reporter, r, same, held, latest *Fact, ipv4 bool) b
 		return false // a pair keeps the lease with the later stamp, so it goes back if a clock that was behind has stamped the latest lease
 	}
 	return r.stampAfter(latest) >= 0 || r.At > latest.At
+}
+
+// repeatsFormerPort reports whether x renews the held copy, at a port that the client has left for that of the server's latest lease.
+func (x *Fact) repeatsFormerPort(same, held, latest *Fact) bool {
+	renewsHeld := held != nil && held.IsOfClient(x) && held.isAtPortOf(x)
+	return renewsHeld && same.Passed && latest != nil && latest.HasPort && same.IsOfClient(latest)
+}
+
+// extendTo makes the lease x last at least until the time t.
+func (x *Fact) extendTo(t Time) {
+	if x.Expiry() < t {
+		x.Valid = uint32(min((t-x.LastTransaction+999)/1000, Time(binding.Infinity)))
+	}
 }
 
 // renewsOlder reports whether x has a later stamp than the fact "same", and that fact is older than the server's latest lease.
@@ -137,7 +147,12 @@ func (all *Facts) NoteLease(by *Reporter, r *Fact, ipv4 bool, now Time) (signs S
 		r.LastTransaction = latest.LastTransaction // otherwise the lease would begin again
 	}
 	same := all.find(by.Server, r)
-	isLater := all.isLater(by, r, same, held, latest, ipv4)
+	// A renewal by unicast only repeats the port that the server has stored. So the client has not moved back, and the fact with its true port must last.
+	isUnicast := ipv4 && r.repeatsFormerPort(same, held, latest)
+	if isUnicast && latest.End == NoEnd {
+		latest.extendTo(r.Expiry())
+	}
+	isLater := !isUnicast && all.isLater(by, r, same, latest)
 	isKnown := same != nil && same.Stamp == r.Stamp
 	signs = Signs{
 		Kept:   held != nil && held.IsOfClient(r),
@@ -211,8 +226,8 @@ func (x *Fact) renew(by *Reporter, r *Fact, isLater bool) {
 	// In a pair, only a transaction that is certainly newer may shorten a lease. If r may be older than x, keep the later time and the later expiry.
 	if by.Server.HasPartner && (r.At < x.At || !hasTrueStamp) {
 		r.At, r.LastTransaction = max(r.At, x.At), max(r.LastTransaction, x.LastTransaction)
-		if r.Expiry() < x.Expiry() && x.Valid != binding.Infinity {
-			r.Valid = uint32((x.Expiry() - r.LastTransaction + 999) / 1000)
+		if x.Valid != binding.Infinity {
+			r.extendTo(x.Expiry())
 		}
 	}
 	x.Lease, x.ClientID, x.At = r.Lease, r.ClientID, r.At
