@@ -361,3 +361,26 @@ func TestSecondResyncDoesNotShortenALease(t *testing.T) {
 		t.Errorf("the lease ends at %v, want %v", expiries, want)
 	}
 }
+
+// A client moves, the server a is restored from before that, and the client really moves back. To a, that looks like a renewal by unicast.
+func TestMoveBackToARestoredPort(t *testing.T) {
+	s, a, b := storetest.NewPair()
+	grant := func(line string) binding.Change {
+		s.LookAfter(400_000, "a", "b")
+		lease := infoReport(1, line, s.Now)
+		s.Send("x", b.Epoch, lease)
+		s.Send("x", a.Epoch, lease)
+		return lease
+	}
+	first := grant("a")
+	grant("b")
+	a.Memory += 10
+	s.State("x", a, first)
+	if grant("a"); lineOf(s) != "a" {
+		t.Errorf("the partner has seen the move back, and the line is %q", lineOf(s))
+	}
+	for range 4 {
+		grant("a")
+	}
+	knownCase(t, lineOf(s) == "a", "the partner has forgotten the move back")
+}
