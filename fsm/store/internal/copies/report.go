@@ -147,7 +147,7 @@ func (all *Facts) NoteLease(by *Reporter, r *Fact, ipv4 bool, now Time) (signs S
 		r.LastTransaction = latest.LastTransaction // otherwise the lease would begin again
 	}
 	same := all.find(by.Server, r)
-	// A renewal by unicast only repeats the port that the server has stored. So the client has not moved back, and the fact with its true port must last.
+	// A renewal by unicast only repeats the port that the server has stored. So this does not count as a move back, and the later port must not run out.
 	isUnicast := ipv4 && r.repeatsFormerPort(same, held, latest)
 	if isUnicast && latest.End == NoEnd {
 		latest.extendTo(r.Expiry())
