@@ -190,6 +190,7 @@ func TestOrderOfSourcesDoesNotMatter(t *testing.T) {
 		total := len(news[0]) + len(news[1]) + len(news[2])
 		run := func(how string) [32]byte {
 			f, b, next := newFSM(t), newLog(t), [3]int{}
+			apply(t, f, b.add(AppendLevel(nil, MaxLevel), nil)) // level 14 cannot change, and has the fault of TestReturnAfterItsLinkIsDefined
 			for range total {
 				var ready []int
 				for i := range news {
@@ -210,4 +211,23 @@ func TestOrderOfSourcesDoesNotMatter(t *testing.T) {
 			t.Fatalf("state hashes %x and %x", one, other)
 		}
 	})
+}
+
+// A client releases its address, and returns without relay data. It keeps the former relay data, also if its link is defined in between.
+func TestReturnAfterItsLinkIsDefined(t *testing.T) {
+	returned := upsert(0)
+	returned.Binding.Chain, returned.Binding.LinkName, returned.Binding.Stamp, returned.AgeMS = nil, nil, 18, 0
+	for level, wantKept := range map[uint32]bool{14: false, MaxLevel: true} {
+		f, b := newFSM(t), newLog(t)
+		apply(t, f, b.add(AppendLevel(nil, level), nil))
+		apply(t, f, b.changes(Session{Source: "x", Epoch: 1, Sequence: 1}, upsert(0), release(0)))
+		apply(t, f, b.changes(Session{Source: "x", Epoch: 1, Sequence: 2}, defineLink("x", "2001:db8:a::/48", "7")))
+		apply(t, f, b.changes(Session{Source: "x", Epoch: 1, Sequence: 3}, returned))
+		v := f.View()
+		var c binding.Client
+		isFound := v.Select(binding.Query{By: binding.ByRelayID, Value: []byte{0, 3, 0, 1}}).Next(&c)
+		if v.Release(); isFound != wantKept {
+			t.Errorf("level %d: a query by relay-id finds the lease: %v", level, isFound)
+		}
+	}
 }

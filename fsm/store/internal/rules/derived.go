@@ -73,7 +73,7 @@ func (r *Derived) ApplyLease(by *source.Reporter, b *binding.Binding, hint table
 	report := r.factOf(reporter.Server, b.DUID, &e)
 	switch {
 	case report.HasPort || !at.mayGiveRelays(b.DUID):
-	case r.KeepsRelays(b.DUID, &e, record.LinkOf(place), &at.Entry, record.LinkOf(at.Place)):
+	case r.KeepsRelays(b.DUID, &e, record.LinkOf(place), &at.Entry, r.presentLink()):
 		report.Chain = at.Entry.Chain
 	default: // the lease does not inherit the stored relays, so its empty relay chain counts as its port
 		report.HasPort = true
@@ -98,6 +98,17 @@ func (r *Derived) ApplyLease(by *source.Reporter, b *binding.Binding, hint table
 	}
 	at.report, at.reported, at.reportedPlace = &at.reported, report, place
 	return r.store()
+}
+
+// presentLink returns the link that the stored entry belongs on now. An end stays at its place when links change, so its place may show a former link.
+func (r *Derived) presentLink() binding.LinkID {
+	if r.at.isActive {
+		return record.LinkOf(r.at.Place)
+	}
+	id := r.ChooseLink(&r.at.Entry, r.at.DUID)
+	r.Links.Acquire(id)
+	r.Links.Release(id) // removes the link again if ChooseLink has made it up
+	return id
 }
 
 // recallPort recovers option 82 for a reported IPv4 renewal that has none. If the renewal is reported late, the stored lease has already expired, and only
