@@ -105,10 +105,7 @@ func (r *Derived) presentLink() binding.LinkID {
 	if r.at.isActive {
 		return record.LinkOf(r.at.Place)
 	}
-	id := r.ChooseLink(&r.at.Entry, r.at.DUID)
-	r.Links.Acquire(id)
-	r.Links.Release(id) // removes the link again if ChooseLink has made it up
-	return id
+	return r.peekLink(&r.at.Entry, r.at.DUID)
 }
 
 // recallPort recovers option 82 for a reported IPv4 renewal that has none. If the renewal is reported late, the stored lease has already expired, and only

@@ -20,6 +20,14 @@ func (r *Rules) ChooseLink(e *record.Entry, duid []byte) binding.LinkID {
 	return r.chooseLinkWith(e, anchor)
 }
 
+// peekLink is like ChooseLink, but leaves no made-up link behind. So the result is good only for comparing with a link that is in use.
+func (r *Rules) peekLink(e *record.Entry, duid []byte) binding.LinkID {
+	id := r.ChooseLink(e, duid)
+	r.Links.Acquire(id)
+	r.Links.Release(id)
+	return id
+}
+
 // chooseLinkWith is like ChooseLink, but the caller passes the anchor. The anchor is the link of the lowest address that the client got without a relay, or 0
 // if there is none.
 func (r *Rules) chooseLinkWith(e *record.Entry, anchor binding.LinkID) binding.LinkID {

@@ -95,13 +95,7 @@ func (r *Rules) Review(limit int) {
 // isMisplaced reports whether a lease belongs on another link than the one where it is.
 func (r *Rules) isMisplaced(place uint64, rec record.Record, p record.Packed) bool {
 	e := rec.Unpack(p)
-	home := r.ChooseLink(&e, rec.DUID())
-	if home == record.LinkOf(place) {
-		return false
-	}
-	r.Links.Acquire(home)
-	r.Links.Release(home) // a made-up link is made up again when the lease moves
-	return true
+	return r.peekLink(&e, rec.DUID()) != record.LinkOf(place)
 }
 
 // removeLinksAtOnce begins to remove the links that the current log entry has retired. For most sources it removes them all; ticks remove the rest.
