@@ -122,7 +122,7 @@ func (n *night) askPrefixes(ctx context.Context, from *netlab.Host, node *nsNode
 	case a.err == nil:
 		a.end = endComplete
 		n.judgePrefixes(&a)
-	case errors.Is(a.err, requestor.ErrPartialAnswer):
+	case errors.Is(a.err, requestor.ErrPartialAnswer), errors.Is(a.err, requestor.ErrUnwatched):
 		a.end = endPartial
 		n.judgePrefixes(&a)
 	case errors.Is(a.err, requestor.ErrIncomplete) && ctx.Err() == nil && !errors.Is(a.err, syscall.ETIMEDOUT), errors.As(a.err, new(*requestor.StatusError)):
