@@ -21,8 +21,8 @@ func IsActiveNeedsTLS(text string) bool {
 	return strings.Contains(text, ActiveNeedsTLS) || strings.Contains(text, firstActiveNeedsTLS)
 }
 
-// PartialAnswer begins the text of the status QueryTerminated with which a node that is cut off ends a bulk answer. The leases before it
-// are those that the node has; others may be missing. Requestors of other releases read it, so it never changes.
+// PartialAnswer begins the status text of a bulk answer that has the node's leases, but may lack others. The status is Success or QueryTerminated.
+// Requestors of other releases read this text, so it must never change.
 const PartialAnswer = "partial answer"
 
 // Unwatched begins the status text of a DHCPv6 bulk answer that may be missing leases, because no agent watches their source. Asking another node would

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"crypto/rand"
 	"net/netip"
+	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/wording"
 	"github.com/leasehold/leasehold/protocol/dhcpv6"
 )
 
@@ -124,6 +126,9 @@ type Outcome struct {
 	DataMissing time.Time     // when a Running subscription last sent the status DataMissing (RFC 7653 8.4.1)
 }
 
+// IsPartial reports whether the node has marked its answer as partial. The status does not show that, because it may be Success.
+func (o *Outcome) IsPartial() bool { return strings.HasPrefix(o.Reason, wording.PartialAnswer) }
+
 // lists reports whether this query asks for all leases of a relay. Other queries are about one customer, or about the changes of a link.
 func (q *Query) lists() bool {
 	return q.Type == dhcpv6.QueryByRelayID || (q.Type == dhcpv6.QueryByLinkAddress && !q.Narrowed)
@@ -132,7 +137,7 @@ func (q *Query) lists() bool {
 // alike reports whether two queries are of one kind and ended in the same way, whatever they asked for.
 func (o *Outcome) alike(other *Outcome) bool {
 	return o.Kind == other.Kind && o.IPv4 == other.IPv4 && o.Type == other.Type && o.End == other.End && o.Status == other.Status &&
-		o.lists() == other.lists() && (!o.lists() || (o.Leases == 0) == (other.Leases == 0))
+		o.IsPartial() == other.IsPartial() && o.lists() == other.lists() && (!o.lists() || (o.Leases == 0) == (other.Leases == 0))
 }
 
 // repeats reports whether two outcomes are merged into one. Queries about different single customers are merged too, or they would evict

@@ -23,7 +23,8 @@ import (
 
 // isOutstanding reports whether this node has sent a relay away without its whole answer, and knows of no answer since.
 func isOutstanding(o *querylog.Outcome) bool {
-	sentAway := o.Kind == querylog.Connection || o.Kind == querylog.Bulk && o.Status == dhcpv6.StatusQueryTerminated
+	lacksLeases := o.Status == dhcpv6.StatusQueryTerminated || o.IsPartial()
+	sentAway := o.Kind == querylog.Connection || o.Kind == querylog.Bulk && lacksLeases
 	isList := o.Type == dhcpv6.QueryByRelayID || o.Type == dhcpv6.QueryByLinkAddress
 	isEmpty := isList && !o.Narrowed && o.Leases == 0 && (o.End == querylog.Complete || o.Status == dhcpv6.StatusNotConfigured)
 	failsEverywhere := o.Kind == querylog.Bulk && (isEmpty || o.Status == dhcpv6.StatusNotAllowed)

@@ -24,18 +24,26 @@ func TestSentAwayUntilAnswered(t *testing.T) {
 	errtest.Must(t, err)
 	list := querylog.Query{Kind: querylog.Bulk, Type: dhcpv6.QueryByRelayID, Value: []byte{0, 2, 1}}
 	for name, failure := range map[string]querylog.Outcome{
-		"partial":  {Query: list, Status: dhcpv6.StatusQueryTerminated, Reason: wording.PartialAnswer},
-		"starting": {Query: querylog.Query{Kind: querylog.Connection}},
+		"partial":               {Query: list, Status: dhcpv6.StatusQueryTerminated, Reason: wording.PartialAnswer},
+		"partial, with success": {Query: list, Leases: 1, Reason: wording.PartialAnswer},
+		"unwatched":             {Query: list, Leases: 1, Reason: wording.Unwatched},
+		"starting":              {Query: querylog.Query{Kind: querylog.Connection}},
 	} {
 		log := querylog.New()
 		failure.End, failure.Last = querylog.CutOff, now.Add(-time.Hour)
 		log.Add(querylog.From{Address: netip.MustParseAddr(address)}, &failure)
+		broken := querylog.Outcome{Query: list, End: querylog.CutOff, Leases: 1, Last: failure.Last} // a later failure is no answer
+		log.Add(querylog.From{Address: netip.MustParseAddr(address)}, &broken)
 		path := filepath.Join(t.TempDir(), outstandingFile)
 		_, err := saveOutstanding(path, log, nil)
 		errtest.Must(t, err)
 		log = querylog.New()
 		_, err = loadOutstanding(path, log)
 		errtest.Must(t, err)
+		if len(log.Records(false)) == 0 {
+			t.Errorf("%s: the restart has lost the query", name)
+			continue
+		}
 		listed := func(atNode2 ...*adminv1.RelayQuery) bool {
 			q, restart := queryOf(&log.Records(false)[0].Outcomes[0]), now.Add(-time.Minute).UnixMilli()
 			q.Node, q.From = "node1", address
