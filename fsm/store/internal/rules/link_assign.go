@@ -20,7 +20,7 @@ func (r *Rules) ChooseLink(e *record.Entry, duid []byte) binding.LinkID {
 	return r.chooseLinkWith(e, anchor)
 }
 
-// peekLink is like ChooseLink, but leaves no made-up link behind. So the result is good only for comparing with a link that is in use.
+// peekLink is like ChooseLink. But if ChooseLink creates a link, peekLink removes it again. So use the result only to compare it with a link that is in use.
 func (r *Rules) peekLink(e *record.Entry, duid []byte) binding.LinkID {
 	id := r.ChooseLink(e, duid)
 	r.Links.Acquire(id)
