@@ -129,6 +129,13 @@ func (n *night) worksSince(from time.Time, parts ...string) bool {
 	return !slices.ContainsFunc(parts, func(name string) bool { return n.since[name].IsZero() || n.since[name].After(from) })
 }
 
+// hasAgentSince reports whether the lines, and the servers and agents of one site, have worked from a time until now.
+func (n *night) hasAgentSince(from time.Time) bool {
+	return slices.ContainsFunc([]string{siteName(east), siteName(west)}, func(site string) bool {
+		return n.worksSince(from, "kea "+site, "agents "+site, nightLines)
+	})
+}
+
 func (n *night) setSince(part string, since time.Time) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

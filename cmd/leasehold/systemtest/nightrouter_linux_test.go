@@ -3,6 +3,7 @@ package systemtest
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/netlab"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev/clitest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/diagnose"
+	"github.com/leasehold/leasehold/protocol/requestor"
 )
 
 // What a router tries after its start, before it gives up.
@@ -47,8 +49,10 @@ func (r *nightRouter) restart(node *nsNode) {
 		begin := time.Now()
 		for range routerAttempts {
 			a := r.attempt(ctx, node)
-			// The first partial answer must already have all that is due.
-			if a.end == endComplete || a.end == endPartial || !historyPause(ctx, routerPatience-time.Since(a.sent)) {
+			// The first partial answer must already have all that is due. But while an agent works, "no agent watches" must end in time.
+			mustEnd := errors.Is(a.err, requestor.ErrUnwatched) && n.hasAgentSince(begin)
+			isAnswered := a.end == endComplete || a.end == endPartial && !mustEnd
+			if isAnswered || !historyPause(ctx, routerPatience-time.Since(a.sent)) {
 				return
 			}
 		}
