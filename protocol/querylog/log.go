@@ -90,15 +90,25 @@ func (l *Log) Add(from From, o *Outcome) {
 }
 
 // Resolve sets Outcome.Resolved in those outcomes of an address for which the callback "is" returns true. So the knowledge outlives the
-// record of the later answer, which another node may have given.
+// record of the later answer, which another node may have given. In a full record, it also resolves the outcomes that these stand for:
+// see Record.IsSpare.
 func (l *Log) Resolve(address netip.Addr, is func(*Outcome) bool) {
 	t := &l.requestors
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if e := t.byAddress[address]; e != nil {
-		outcomes := e.Value.(*Record).Outcomes
-		for i := range outcomes {
-			outcomes[i].Resolved = outcomes[i].Resolved || is(&outcomes[i])
+	e := t.byAddress[address]
+	if e == nil {
+		return
+	}
+	r := e.Value.(*Record)
+	for i := range r.Outcomes {
+		if o := &r.Outcomes[i]; is(o) {
+			o.Resolved = true
+			for j := i + 1; j < len(r.Outcomes); j++ {
+				if r.IsSpare(j) && o.alike(&r.Outcomes[j]) {
+					r.Outcomes[j].Resolved = true
+				}
+			}
 		}
 	}
 }
@@ -169,6 +179,9 @@ func (t *table) appendRecords(out []Record, brief bool) []Record {
 	}
 	return out
 }
+
+// IsSpare reports whether the record is full, and a newer outcome is like the one at i. The newer one then stands for both.
+func (r *Record) IsSpare(i int) bool { return len(r.Outcomes) == MaxOutcomes && r.outdated(i) }
 
 // outdated reports whether a newer outcome is like the one at i.
 func (r *Record) outdated(i int) bool {

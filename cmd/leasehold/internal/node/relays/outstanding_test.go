@@ -32,7 +32,7 @@ func TestSentAwayUntilAnswered(t *testing.T) {
 		log := querylog.New()
 		failure.End, failure.Last = querylog.CutOff, now.Add(-time.Hour)
 		log.Add(querylog.From{Address: netip.MustParseAddr(address)}, &failure)
-		broken := querylog.Outcome{Query: list, End: querylog.CutOff, Leases: 1, Last: failure.Last} // a later failure is no answer
+		broken := querylog.Outcome{Query: list, End: querylog.CutOff, Leases: 1, Last: failure.Last} // must not be merged with the partial answer
 		log.Add(querylog.From{Address: netip.MustParseAddr(address)}, &broken)
 		path := filepath.Join(t.TempDir(), outstandingFile)
 		_, err := saveOutstanding(path, log, nil)
@@ -55,6 +55,49 @@ func TestSentAwayUntilAnswered(t *testing.T) {
 		answer := queryOf(&querylog.Outcome{Query: list, End: querylog.Complete, Leases: 1, Last: now})
 		if got := [...]bool{listed(), listed(), listed(answer), listed()}; got != [...]bool{true, true, false, false} {
 			t.Errorf("%s: listed twice before the answer, with it, and after its record is gone: %v", name, got)
+		}
+	}
+}
+
+// TestManyLinksAreResolvedTogether: a relay asks for more links than a record holds, and gets partial answers at node1. One more answer breaks.
+// Then node2 answers. A brief report has only the newest query of each kind, and that must be enough.
+func TestManyLinksAreResolvedTogether(t *testing.T) {
+	from, now := querylog.From{Address: netip.MustParseAddr("3fff::1")}, time.Now()
+	policy := config.Policy{Relays: []config.Relay{{Name: "bng", Addresses: []string{from.Address.String()}}}}
+	requestors, err := policydoc.Requestors(policy, nil)
+	errtest.Must(t, err)
+	ask := func(log *querylog.Log, links int, o querylog.Outcome) {
+		o.Kind, o.Type, o.Link, o.Leases = querylog.Bulk, dhcpv6.QueryByLinkAddress, netip.MustParseAddr("2001:db8::"), 1
+		for range links {
+			o.Link = o.Link.Next()
+			log.Add(from, &o)
+		}
+	}
+	logs := map[string]*querylog.Log{"node1": querylog.New(), "node2": querylog.New()}
+	listed := func() bool {
+		restart := now.Add(-time.Minute).UnixMilli()
+		records := queryRecords{since: restart, heard: restart}
+		for node, log := range logs {
+			for _, r := range log.Records(false) {
+				records.requestors = append(records.requestors, &adminv1.Requestor{Address: r.Address.String(), Allowed: true, Queries: queriesOf(&r, node, true)})
+			}
+		}
+		j := joinRelays(newRoster(policy, requestors, true), records, nil, now)
+		j.noteResolved("node1", logs["node1"])
+		return diagnose.ProblemOf(j.seen[0].Relay, adminv1.RelayProblem_CUT_OFF) != nil
+	}
+	ask(logs["node1"], 2*querylog.MaxOutcomes, querylog.Outcome{End: querylog.CutOff, Reason: wording.Unwatched, Last: now.Add(-time.Hour)})
+	ask(logs["node1"], 1, querylog.Outcome{End: querylog.CutOff, Last: now.Add(-time.Hour)})
+	if !listed() {
+		t.Error("the broken answer hides the partial ones")
+	}
+	ask(logs["node2"], 2*querylog.MaxOutcomes, querylog.Outcome{End: querylog.Complete, Last: now})
+	if listed() {
+		t.Error("the relay is listed after its answers")
+	}
+	for _, o := range logs["node1"].Records(false)[0].Outcomes {
+		if isOutstanding(&o) {
+			t.Errorf("the query for %s would come back after a restart", o.Link)
 		}
 	}
 }

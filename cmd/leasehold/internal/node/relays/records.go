@@ -32,19 +32,24 @@ func (s *Service) ownRequestors(brief bool) (out []*adminv1.Requestor) {
 		if _, ok := requestors.LookupNames(r.Names); ok {
 			x.Allowed, x.Certificate = true, strings.ToValidUTF8(r.Names[0], "?")
 		}
-		for i := range r.Outcomes {
-			q := queryOf(&r.Outcomes[i])
-			q.Node, q.From, q.Stranger = s.config.Node.Name(), x.Address, r.Stranger
-			if !brief || x.GetWhole() || q.GetType() != diagnose.ByLink || !slices.ContainsFunc(x.Queries, func(o *adminv1.RelayQuery) bool {
-				isSameKind := o.GetType() == diagnose.ByLink && o.GetKind() == q.GetKind() && o.GetNarrowed() == q.GetNarrowed()
-				return isSameKind && o.GetStatus() == q.GetStatus() && (o.GetLeases() == 0) == (q.GetLeases() == 0)
-			}) {
-				x.Queries = append(x.Queries, q)
-			}
-		}
+		x.Queries = queriesOf(&r, s.config.Node.Name(), brief)
 		out = append(out, x)
 	}
 	s.checkRoutes(out)
+	return out
+}
+
+// queriesOf returns the queries in a node's record. If brief is true, it leaves out the spare queries by link.
+func queriesOf(r *querylog.Record, node string, brief bool) (out []*adminv1.RelayQuery) {
+	from := r.Address.String()
+	for i := range r.Outcomes {
+		if brief && r.Outcomes[i].Type == dhcpv6.QueryByLinkAddress && r.IsSpare(i) {
+			continue
+		}
+		q := queryOf(&r.Outcomes[i])
+		q.Node, q.From, q.Stranger = node, from, r.Stranger
+		out = append(out, q)
+	}
 	return out
 }
 
