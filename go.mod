@@ -8,8 +8,8 @@ require (
 	github.com/cespare/xxhash/v2 v2.3.0
 	github.com/coreos/go-systemd/v22 v22.8.0
 	github.com/fsnotify/fsnotify v1.10.1
-	github.com/gaissmai/bart v0.32.2
-	github.com/go-mysql-org/go-mysql v1.17.1
+	github.com/gaissmai/bart v0.32.3
+	github.com/go-mysql-org/go-mysql v1.18.0
 	github.com/google/go-cmp v0.7.0
 	github.com/hashicorp/go-hclog v1.6.3
 	github.com/hashicorp/go-metrics v0.6.1

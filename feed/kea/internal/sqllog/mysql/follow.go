@@ -71,7 +71,7 @@ func (s *snapshot) Follow(ctx context.Context, h sqllog.Handler) error {
 		return f.err
 	}
 	if e, ok := errors.AsType[*replication.EventError](err); ok {
-		return &sqllog.DoubtError{Reason: fmt.Sprintf("the binary log has an event that the agent cannot read: %v: %s", e.Header.EventType, e.Err), Recurs: true}
+		return &sqllog.DoubtError{Reason: fmt.Sprintf("the binary log has an event that the agent cannot read: %v: %v", e.Header.EventType, e.Unwrap()), Recurs: true}
 	}
 	return c.explainRefusal(fmt.Errorf("read the binary log: %w", err))
 }
