@@ -71,6 +71,21 @@ func TestLeaseThatReturnsAtAnotherPort(t *testing.T) {
 	}
 }
 
+// A client releases its prefix, and returns at another port, or without a relay. Kea reports that like a return at the same port.
+func TestLeaseThatReturnsAtAPortThatKeaOmits(t *testing.T) {
+	s := storetest.NewSite(t)
+	first := storetest.PrefixOf(1, through("2001:db8:1::1"), named("1"))
+	s.List(north, linkOf("1", "2001:db8:1::/64"), first, endOf(first, binding.Released))
+	s.Now += 5000
+	s.Send(north, storetest.PrefixOf(1, atSecond(int(s.Now/1000)), named("1")))
+	knownCase(t, s.InForce()[1].Chain != string(first.Binding.Chain), "the prefix has its former port")
+	s.Now += 5000
+	renewed := storetest.PrefixOf(1, atSecond(int(s.Now/1000)), named("1"), through("2001:db8:1::2"))
+	if s.Send(north, renewed); s.InForce()[1].Chain != string(renewed.Binding.Chain) {
+		t.Error("the renewal has not brought the new port")
+	}
+}
+
 // TestEndThatIsKeptForItsRelaysBlocksNothing: once its time would be over, an older lease of another source takes effect.
 func TestEndThatIsKeptForItsRelaysBlocksNothing(t *testing.T) {
 	s := storetest.NewSite(t)
