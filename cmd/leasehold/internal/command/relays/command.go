@@ -24,8 +24,9 @@ func Command() *cobra.Command {
 			"With a name, rehearse a query of that relay: the exit status is 0 only if it would now get all of its leases. Then go through\n" +
 			"the five steps from the DHCP server to that relay, and name the first that fails. Nodes know what they have sent, not whether\n" +
 			"the relay made routes from it.\n\n" +
-			"This needs no quorum. A node forgets its queries when it restarts. Queries of `leasehold query` and `watch` are marked as\n" +
-			"trials, and raise no warning. A reader does not see the address, client-id or remote-id that a query asked for.",
+			"This needs no quorum. A node that restarts remembers only which relays must ask again.\n" +
+			"Queries of `leasehold query` and `watch` are marked as trials, and raise no warning.\n" +
+			"A reader does not see the address, client-id or remote-id that a query asked for.",
 		Example: "  leasehold relays\n  leasehold relays bng-7",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
