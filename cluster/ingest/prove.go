@@ -156,6 +156,7 @@ func (s *localSessions) provers() (out []*localSession) {
 func (s *Service) keepComplete(ctx context.Context) {
 	ticker := time.NewTicker(lookEvery)
 	defer ticker.Stop()
+	starters := watchStarters{}
 	for {
 		select {
 		case <-ticker.C:
@@ -172,7 +173,7 @@ func (s *Service) keepComplete(ctx context.Context) {
 			asked = append(asked, l.ask(nil, lookEvery/2))
 		}
 		await(ctx, asked, lookEvery/2) // a later answer goes into the next entry
-		for records := s.records(sessions); len(records) > 0; {
+		for records := s.records(sessions, starters); len(records) > 0; {
 			var entry []byte
 			limit := uint32(sweepLimit / 4)
 			if s.node.AwaitsNews() {
@@ -234,7 +235,7 @@ func (l *localSession) hasLeaseThatWinsNow(v *store.View, conflicts []binding.Co
 const loserResyncEvery = time.Minute
 
 // records returns the newest proof of each agent. If several sessions have one name, the oldest of their proofs counts.
-func (s *Service) records(sessions []*localSession) (records []proof.Record) {
+func (s *Service) records(sessions []*localSession, starters watchStarters) (records []proof.Record) {
 	v := s.sessions.View()
 	defer v.Release()
 	numbers, connected := map[string]uint16{}, map[string][]*localSession{}
@@ -260,6 +261,7 @@ func (s *Service) records(sessions []*localSession) (records []proof.Record) {
 		r.Replaces = replacedAgent(status.Agents, connected[l.session.Source], l.follows)
 		if fsm.SwitchesAt(s.sessions.Level()).Watches {
 			l.describeWatch(v, &r)
+			r.Watch = starters.limit(l, r.Watch)
 		} else {
 			r.InContact = false // older levels cannot store it
 		}

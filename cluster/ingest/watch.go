@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/proof"
 	ingestv1 "github.com/leasehold/leasehold/proto/ingest/v1"
@@ -42,4 +43,30 @@ func (l *localSession) describeWatch(v *store.View, r *proof.Record) {
 	case isHeard && !isDown && (isResyncing || answeredAt.IsZero()):
 		r.Watch = proof.Starting
 	}
+}
+
+// watchStarters has, for each source, the session that continues its watch without a proof.
+type watchStarters map[string]watchStarter
+
+type watchStarter struct {
+	epoch uint64
+	since binding.Time
+}
+
+// limit returns the watch that counts for a session. Between two proofs, only one session may continue a watch. A later session of the same process takes
+// its place when it has sent a batch. Otherwise an agent that crashes or reconnects in a loop would keep the watch, although no new lease arrives.
+func (s watchStarters) limit(l *localSession, w proof.Watch) proof.Watch {
+	source, own := l.session.Source, watchStarter{l.session.Epoch, l.since}
+	starter, exists := s[source]
+	takesOver := starter.epoch == own.epoch && l.progress.stated.Load()
+	mayContinue := !exists || takesOver
+	switch {
+	case w == proof.Watching:
+		delete(s, source)
+	case w == proof.Starting && mayContinue:
+		s[source] = own
+	case starter != own:
+		return proof.NoWatch
+	}
+	return w
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/fsm/binding"
 	"github.com/leasehold/leasehold/fsm/store"
 	"github.com/leasehold/leasehold/internal/proof"
 )
@@ -29,6 +30,36 @@ func TestOnlyAnAgentThatSeesNewLeasesWatches(t *testing.T) {
 		l.serverIsDown.Store(tc.isDown)
 		if l.describeWatch(v, &tc.record); tc.record.Watch != tc.want {
 			t.Errorf("%s: %d, want %d", name, tc.record.Watch, tc.want)
+		}
+	}
+}
+
+func TestOnlyOneSessionContinuesAWatch(t *testing.T) {
+	starters := watchStarters{}
+	for _, step := range []struct {
+		what        string
+		source      string
+		epoch       uint64
+		since       binding.Time
+		hasSent     bool
+		watch, want proof.Watch
+	}{
+		{"the agent restarts", "a", 1, 1, false, proof.Starting, proof.Starting},
+		{"it still reads", "a", 1, 1, false, proof.Starting, proof.Starting},
+		{"it reconnects", "a", 1, 2, false, proof.Starting, proof.NoWatch},
+		{"its resync goes on", "a", 1, 2, true, proof.Starting, proof.Starting},
+		{"it crashes, and sends its leases again", "a", 2, 3, true, proof.Starting, proof.NoWatch},
+		{"the agent of another source restarts", "b", 3, 4, false, proof.Starting, proof.Starting},
+		{"it watches", "b", 3, 4, true, proof.Watching, proof.Watching},
+		{"the first agent still sends its leases", "a", 2, 3, true, proof.Starting, proof.NoWatch},
+		{"it has sent them all", "a", 2, 3, true, proof.Watching, proof.Watching},
+		{"it restarts", "a", 4, 5, false, proof.Starting, proof.Starting},
+	} {
+		l := &localSession{since: step.since}
+		l.session.Source, l.session.Epoch = step.source, step.epoch
+		l.progress.stated.Store(step.hasSent)
+		if got := starters.limit(l, step.watch); got != step.want {
+			t.Errorf("%s: %d, want %d", step.what, got, step.want)
 		}
 	}
 }
