@@ -107,7 +107,7 @@ const (
 	Revoked    Refusal = "revoked"     // other nodes have refused its certificate
 	Damaged    Refusal = "damaged"     // it has diverged, or cannot read its own log
 	Restored   Refusal = "restored"    // its leases are those of a backup or a recovery, and the agents have not reported since
-	NeverReady Refusal = "never-ready" // it has never had the cluster's leases
+	NeverReady Refusal = "never-ready" // it has not yet had all of the cluster's leases
 	Starting   Refusal = "starting"    // it is still catching up, or reading its own log
 )
 

@@ -17,6 +17,7 @@ import (
 const (
 	cureDiskStalled = "Look at the disk of the node's data directory, and for a backup that freezes it. The node goes on by itself when the disk does."
 	cureNodeDown    = "Look at the node's own machine, and whether its line loses large packets (MTU). See A node is not ready in docs/troubleshooting.md."
+	cureBehind      = "If its APPLIED rises in `leasehold status`, it is catching up: wait, and stop no node. Otherwise look at its machine, and whether its line loses large packets (MTU). See A node is not ready in docs/troubleshooting.md."
 	cureSnapshot    = "Wait, and stop no node. `leasehold status` shows the progress."
 	cureSlowDisk    = "Find what else keeps the storage busy, or move the data directory to a faster disk."
 )
@@ -132,6 +133,8 @@ func nodeDown(o *adminv1.Overview) (out []*Finding) {
 			f.Cure = "Start the agents and their DHCP servers: the leader waits until they have reported which leases were renewed. " +
 				"If no server of a source can start, stop its agents. The leader then waits only as long as for agents to connect."
 			f.Commands = []string{"leasehold sources"}
+		case isBehindLeader(n):
+			f.Cure = cureBehind
 		}
 		if !anyReady {
 			f.Severity, f.Effect = Critical, "No node is known to be ready, so relays may get no complete answers."

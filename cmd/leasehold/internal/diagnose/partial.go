@@ -18,7 +18,7 @@ var refusals = map[partial.Refusal]struct{ why, cure string }{
 	partial.Revoked:    {"its certificate is revoked", "For partial answers from %s, give it a new certificate."},
 	partial.Damaged:    {"its data is damaged", "For %s, see Damaged files in docs/recovery.md."},
 	partial.Restored:   {"its leases were restored or recovered, and the agents have not reported since", "%s answers when it has a leader and the agents have reported."},
-	partial.NeverReady: {"it has never had the cluster's leases", "%s answers when it has caught up with a leader."},
+	partial.NeverReady: {"it has not yet had all of the cluster's leases", "%s answers when it has caught up with a leader."},
 	partial.Starting:   {"it is still starting", "Give %s a moment to read its leases."},
 }
 

@@ -26,7 +26,7 @@ func TestFindingsSayWhatAStaleNodeGives(t *testing.T) {
 		{gone + gone + silent, `partial {refusal: "too-old"}`, "older than read.max_isolation|" + cureNoQuorum + " For partial answers from n1, check its clock"},
 		{gone + gone + silent, `partial {refusal: "turned-off"}`, "lacks all routes"},
 		{gone + gone + silent, `partial {refusal: "new"}`, "n1 gives no partial answers: new|"},
-		{ready + silent, `partial {refusal: "restored"}`, "have not reported since|" + cureNodeDown + " n1 answers when"},
+		{ready + silent, `partial {refusal: "restored"}`, "have not reported since|" + cureBehind + " n1 answers when"},
 		{ready + stalls, `partial {left_ms: 60000}`, "n1 gives partial answers for another 60 s"},
 	} {
 		var o adminv1.Overview

@@ -15,11 +15,18 @@ func snapshotProgress(n *adminv1.NodeStatus) string {
 	return ""
 }
 
-// newReceiver returns the node that was asked, if it is receiving its first snapshot. Such a node knows no members yet, although the cluster
-// has accepted it. An overview for an agent does not name the node that was asked, so then any node counts.
+// isBehindLeader reports whether a node knows a leader, and has not caught up with it.
+func isBehindLeader(n *adminv1.NodeStatus) bool {
+	return hasReason(n, notready.Replaying, notready.Stale) && !hasReason(n, notready.NoLeader)
+}
+
+// newReceiver returns the node that was asked, if it is receiving its first snapshot or the log after it. Such a node does not know yet that it is a
+// member, although the cluster has accepted it. An overview for an agent does not name the node that was asked, so then any node counts.
 func newReceiver(o *adminv1.Overview) *adminv1.NodeStatus {
 	for _, n := range o.GetStatus().GetFounding().GetNodes() {
-		if hasReason(n, notready.Receiving) && (o.GetNode() == "" || o.GetNode() == n.GetName()) {
+		hearsLeader := hasReason(n, notready.Joining) && isBehindLeader(n)
+		isAsked := o.GetNode() == "" || o.GetNode() == n.GetName()
+		if receives := hasReason(n, notready.Receiving) || hearsLeader; receives && isAsked {
 			return n
 		}
 	}

@@ -51,3 +51,19 @@ func TestSnapshotOnItsWayIsShown(t *testing.T) {
 		}
 	}
 }
+
+// TestLogAfterTheSnapshotIsAwaited: the snapshot has arrived, but the entries after it have not. One of them makes the node a member.
+func TestLogAfterTheSnapshotIsAwaited(t *testing.T) {
+	const (
+		others = `nodes {name: "n1" state: "leader" voter: true ready: true} nodes {name: "n2" state: "follower" voter: true ready: true} `
+		behind = `nodes {name: "n3" state: "follower" voter: true reasons: "replaying: x"} `
+		newOne = `nodes {name: "n3" state: "follower" reasons: "joining: x" reasons: "replaying: x"} `
+	)
+	for _, facts := range []string{`node: "n1" status {leader: "n1" ` + others + behind + `}`, `node: "n3" status {founding {` + others + newOne + `}}`} {
+		var o adminv1.Overview
+		errtest.Must(t, prototext.Unmarshal([]byte(facts), &o))
+		if found := Find(&o); len(found) != 1 || found[0].GetId() != NodeDown || !strings.HasPrefix(found[0].GetCure(), cureBehind) {
+			t.Errorf("%s: %v, want the advice to wait", facts, found)
+		}
+	}
+}
