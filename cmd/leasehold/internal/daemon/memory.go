@@ -107,8 +107,8 @@ func warnNearLimit(ctx context.Context, log *slog.Logger, limit int64, needed fu
 	for {
 		pause := 100 * time.Millisecond
 		if n := needed(); n >= limit/100*nearLimitPercent {
-			log.Warn("this process has too little memory, and may get slow or be killed: raise the memory limit of its container or unit, or GOMEMLIMIT if that is set",
-				"needed_mib", n>>20, "limit_mib", limit>>20)
+			log.Warn("this process is near its memory limit, and may get slow or be killed: raise the limit of its container or unit, or GOMEMLIMIT if that is set, and restart it",
+				"used_mib", n>>20, "limit_mib", limit>>20)
 			pause = warningPause
 		}
 		select {
