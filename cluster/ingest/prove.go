@@ -168,6 +168,7 @@ func (s *Service) keepComplete(ctx context.Context) {
 			continue
 		}
 		s.requestResyncs(sessions)
+		starters.dropOld(time.Now())
 		var asked []request
 		for _, l := range sessions {
 			asked = append(asked, l.ask(nil, lookEvery/2))
@@ -261,7 +262,7 @@ func (s *Service) records(sessions []*localSession, starters watchStarters) (rec
 		r.Replaces = replacedAgent(status.Agents, connected[l.session.Source], l.follows)
 		if fsm.SwitchesAt(s.sessions.Level()).Watches {
 			l.describeWatch(v, &r)
-			r.Watch = starters.limit(l, r.Watch)
+			r.Watch = starters.limit(l, r.Agent, r.Watch, time.Now())
 		} else {
 			r.InContact = false // older levels cannot store it
 		}

@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -45,28 +46,41 @@ func (l *localSession) describeWatch(v *store.View, r *proof.Record) {
 	}
 }
 
-// watchStarters has, for each source, the session that continues its watch without a proof.
-type watchStarters map[string]watchStarter
+// watchStarters has, for each agent, the session that continues the watch without a proof.
+type watchStarters map[sourceAgent]watchStarter
+
+type sourceAgent struct{ source, agent string }
 
 type watchStarter struct {
 	epoch uint64
-	since binding.Time
+	since binding.Time // of the session
+	began time.Time    // when the agent first continued the watch
 }
 
-// limit returns the watch that counts for a session. Between two proofs, only one session may continue a watch. A later session of the same process takes
-// its place when it has sent a batch. Otherwise an agent that crashes or reconnects in a loop would keep the watch, although no new lease arrives.
-func (s watchStarters) limit(l *localSession, w proof.Watch) proof.Watch {
-	source, own := l.session.Source, watchStarter{l.session.Epoch, l.since}
-	starter, exists := s[source]
-	takesOver := starter.epoch == own.epoch && l.progress.stated.Load()
-	mayContinue := !exists || takesOver
-	switch {
-	case w == proof.Watching:
-		delete(s, source)
-	case w == proof.Starting && mayContinue:
-		s[source] = own
-	case starter != own:
+// limit returns the watch that counts for an agent's session. Between two proofs, only one session may continue the watch, and only for openLong.
+// A later session of the same epoch goes on when it has sent a batch. Otherwise an agent that hangs, crashes or reconnects in a loop would keep
+// the watch, although no new lease arrives.
+func (s watchStarters) limit(l *localSession, agent string, w proof.Watch, now time.Time) proof.Watch {
+	name := sourceAgent{l.session.Source, agent}
+	if w == proof.Watching {
+		delete(s, name)
+	}
+	if w != proof.Starting {
+		return w
+	}
+	starter, exists := s[name]
+	if !exists {
+		starter = watchStarter{l.session.Epoch, l.since, now}
+	}
+	goesOn := starter.since == l.since || l.progress.stated.Load()
+	if starter.epoch != l.session.Epoch || !goesOn || now.Sub(starter.began) >= openLong {
 		return proof.NoWatch
 	}
+	s[name] = starter
 	return w
+}
+
+// dropOld forgets agents that have gone, and those that have given their proofs to another leader.
+func (s watchStarters) dropOld(now time.Time) {
+	maps.DeleteFunc(s, func(_ sourceAgent, starter watchStarter) bool { return now.Sub(starter.began) > time.Hour })
 }

@@ -35,30 +35,34 @@ func TestOnlyAnAgentThatSeesNewLeasesWatches(t *testing.T) {
 }
 
 func TestOnlyOneSessionContinuesAWatch(t *testing.T) {
-	starters := watchStarters{}
+	starters, now := watchStarters{}, time.Now()
 	for _, step := range []struct {
 		what        string
-		source      string
+		after       time.Duration
+		agent       string
 		epoch       uint64
 		since       binding.Time
 		hasSent     bool
 		watch, want proof.Watch
 	}{
-		{"the agent restarts", "a", 1, 1, false, proof.Starting, proof.Starting},
-		{"it still reads", "a", 1, 1, false, proof.Starting, proof.Starting},
-		{"it reconnects", "a", 1, 2, false, proof.Starting, proof.NoWatch},
-		{"its resync goes on", "a", 1, 2, true, proof.Starting, proof.Starting},
-		{"it crashes, and sends its leases again", "a", 2, 3, true, proof.Starting, proof.NoWatch},
-		{"the agent of another source restarts", "b", 3, 4, false, proof.Starting, proof.Starting},
-		{"it watches", "b", 3, 4, true, proof.Watching, proof.Watching},
-		{"the first agent still sends its leases", "a", 2, 3, true, proof.Starting, proof.NoWatch},
-		{"it has sent them all", "a", 2, 3, true, proof.Watching, proof.Watching},
-		{"it restarts", "a", 4, 5, false, proof.Starting, proof.Starting},
+		{"the agent restarts", 0, "a", 1, 1, false, proof.Starting, proof.Starting},
+		{"it still reads", time.Second, "a", 1, 1, false, proof.Starting, proof.Starting},
+		{"it reconnects", time.Second, "a", 1, 2, false, proof.Starting, proof.NoWatch},
+		{"its resync goes on", time.Second, "a", 1, 2, true, proof.Starting, proof.Starting},
+		{"it crashes, and sends its leases again", time.Second, "a", 2, 3, true, proof.Starting, proof.NoWatch},
+		{"its partner restarts", 0, "b", 3, 4, false, proof.Starting, proof.Starting},
+		{"that one watches", time.Second, "b", 3, 4, true, proof.Watching, proof.Watching},
+		{"the first agent still sends its leases", 0, "a", 2, 3, true, proof.Starting, proof.NoWatch},
+		{"it has sent them all", time.Second, "a", 2, 3, true, proof.Watching, proof.Watching},
+		{"it restarts", time.Minute, "a", 4, 5, false, proof.Starting, proof.Starting},
+		{"it hangs", openLong, "a", 4, 5, false, proof.Starting, proof.NoWatch},
+		{"it restarts on another day", 24 * time.Hour, "a", 5, 6, false, proof.Starting, proof.Starting},
 	} {
 		l := &localSession{since: step.since}
-		l.session.Source, l.session.Epoch = step.source, step.epoch
+		l.session.Epoch, now = step.epoch, now.Add(step.after)
 		l.progress.stated.Store(step.hasSent)
-		if got := starters.limit(l, step.watch); got != step.want {
+		starters.dropOld(now)
+		if got := starters.limit(l, step.agent, step.watch, now); got != step.want {
 			t.Errorf("%s: %d, want %d", step.what, got, step.want)
 		}
 	}
