@@ -91,6 +91,10 @@ func TestManyLinksAreResolvedTogether(t *testing.T) {
 	if !listed() {
 		t.Error("the broken answer hides the partial ones")
 	}
+	// A known case: a full record cannot show whether the relay has asked again for all links.
+	if ask(logs["node2"], 1, querylog.Outcome{End: querylog.Complete, Last: now}); listed() {
+		t.Error("an answer for one link no longer resolves the others: make this an ordinary case")
+	}
 	ask(logs["node2"], 2*querylog.MaxOutcomes, querylog.Outcome{End: querylog.Complete, Last: now})
 	if listed() {
 		t.Error("the relay is listed after its answers")
