@@ -76,6 +76,16 @@ func ParseLine(line string) (reasons []string, ok bool) {
 	return nil, line == ready
 }
 
+// IsReceiving reports whether a node gets the leader's snapshot, or is new and gets the log after it. Until then, the node does not know that it is a member.
+func IsReceiving(reasons []string) bool {
+	hearsLeader := Has(reasons, Replaying) && !Has(reasons, NoLeader)
+	isNew := Has(reasons, Joining) && hearsLeader
+	return isNew || Has(reasons, Receiving)
+}
+
+// HasOldState reports whether a node knows that its state is old. Its findings would blame agents that work.
+func HasOldState(reasons []string) bool { return Has(reasons, Disk) || IsReceiving(reasons) }
+
 // CanVote reports whether a voter with these reasons can be counted on for a majority. Waiting for agents holds up only relays.
 func CanVote(reasons []string) bool {
 	return !slices.ContainsFunc(reasons, func(r string) bool { return KindOf(r) != Waiting })

@@ -133,7 +133,7 @@ func nodeDown(o *adminv1.Overview) (out []*Finding) {
 			f.Cure = "Start the agents and their DHCP servers: the leader waits until they have reported which leases were renewed. " +
 				"If no server of a source can start, stop its agents. The leader then waits only as long as for agents to connect."
 			f.Commands = []string{"leasehold sources"}
-		case isBehindLeader(n):
+		case hasReason(n, notready.Replaying, notready.Stale) && !hasReason(n, notready.NoLeader):
 			f.Cure = cureBehind
 		}
 		if !anyReady {

@@ -15,18 +15,12 @@ func snapshotProgress(n *adminv1.NodeStatus) string {
 	return ""
 }
 
-// isBehindLeader reports whether a node knows a leader, and has not caught up with it.
-func isBehindLeader(n *adminv1.NodeStatus) bool {
-	return hasReason(n, notready.Replaying, notready.Stale) && !hasReason(n, notready.NoLeader)
-}
-
 // newReceiver returns the node that was asked, if it is receiving its first snapshot or the log after it. Such a node does not know yet that it is a
 // member, although the cluster has accepted it. An overview for an agent does not name the node that was asked, so then any node counts.
 func newReceiver(o *adminv1.Overview) *adminv1.NodeStatus {
 	for _, n := range o.GetStatus().GetFounding().GetNodes() {
-		hearsLeader := hasReason(n, notready.Joining) && isBehindLeader(n)
 		isAsked := o.GetNode() == "" || o.GetNode() == n.GetName()
-		if receives := hasReason(n, notready.Receiving) || hearsLeader; receives && isAsked {
+		if isAsked && notready.IsReceiving(n.GetReasons()) {
 			return n
 		}
 	}
@@ -36,6 +30,6 @@ func newReceiver(o *adminv1.Overview) *adminv1.NodeStatus {
 // HasOldState reports whether the node that made the overview knows that its state is old. It would blame agents that work.
 func HasOldState(o *adminv1.Overview) bool {
 	return newReceiver(o) != nil || slices.ContainsFunc(o.GetStatus().GetNodes(), func(n *adminv1.NodeStatus) bool {
-		return n.GetName() == o.GetNode() && hasReason(n, notready.Disk, notready.Receiving)
+		return n.GetName() == o.GetNode() && notready.HasOldState(n.GetReasons())
 	})
 }

@@ -65,5 +65,8 @@ func TestLogAfterTheSnapshotIsAwaited(t *testing.T) {
 		if found := Find(&o); len(found) != 1 || found[0].GetId() != NodeDown || !strings.HasPrefix(found[0].GetCure(), cureBehind) {
 			t.Errorf("%s: %v, want the advice to wait", facts, found)
 		}
+		if isNew := o.GetNode() == "n3"; HasOldState(&o) != isNew {
+			t.Errorf("%s: old state is not %v", facts, isNew)
+		}
 	}
 }

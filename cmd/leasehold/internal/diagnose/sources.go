@@ -133,7 +133,7 @@ func sourceRules() []Rule {
 	return []Rule{{
 		ID: SourceUnfed, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: sourceUnfed, HiddenBy: []string{NoQuorum},
 		Means: "A source has had agents, and none of them is connected.", Effect: effectMissedLeases,
-		Cure: "Start its agent, or open its way to port 5470 of the nodes. On the agent's machine:", Commands: atAgent,
+		Cure: "Start its agent, or open its way to port 5470 of the nodes. " + cureMTU + " On the agent's machine:", Commands: atAgent,
 	}, {
 		ID: SourceUnreadable, About: Source, Severity: Warning, Alert: 2 * time.Minute, Find: findAgentProblems("The agent cannot read the DHCP server of %s", ingestv1.ProblemUnreadable),
 		Means: "An agent cannot read its DHCP server: the server has stopped, its socket or lease file is not where the agent looks, or its database cannot be read or trusted.", Effect: effectMissedLeases,

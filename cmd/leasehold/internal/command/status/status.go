@@ -210,8 +210,8 @@ func printFounding(w io.Writer, f *adminv1.Founding) error {
 		rows = append(rows, []string{n.GetName(), n.GetState(), n.GetGrpcAddress(), cmp.Or(n.GetVersion(), "-"), formatReadiness(n)})
 	}
 	switch {
-	case slices.ContainsFunc(f.GetNodes(), func(n *adminv1.NodeStatus) bool { return notready.Has(n.GetReasons(), notready.Receiving) }):
-		fmt.Fprint(w, "the cluster exists: a new node knows its members when the first snapshot has arrived\n\n")
+	case slices.ContainsFunc(f.GetNodes(), func(n *adminv1.NodeStatus) bool { return notready.IsReceiving(n.GetReasons()) }):
+		fmt.Fprint(w, "the cluster exists: a new node knows its members when it has caught up\n\n")
 	case f.GetExpected() == 0:
 		fmt.Fprint(w, "no cluster yet: the node waits to join one\n\n")
 	case founders == int(f.GetExpected()):

@@ -32,7 +32,7 @@ func (m *Monitor) gather(ctx context.Context) *adminv1.Overview {
 	defer cancel()
 	var all sync.WaitGroup
 	all.Go(func() { o.Status, _ = m.deps.Admin.Status(asking, &adminv1.StatusRequest{}) }) // the status itself names the members that fail
-	if !notready.Has(m.deps.Node.Reasons(), notready.Disk, notready.Receiving) {           // otherwise this node's state is old, and would blame agents that work
+	if !notready.HasOldState(m.deps.Node.Reasons()) {
 		all.Go(func() {
 			o.Sources = m.deps.Admin.KnownSources(asking)
 			m.deps.NoteSources(o.GetSources())
