@@ -13,6 +13,10 @@ import (
 // stopTime is how long a node may take to stop in order.
 const stopTime = 30 * time.Second
 
+// rollingDrain has the default delay. A leader that stops ends a feeder's session twice: when it hands over, and after the delay. With a short delay,
+// the second end can hit the retry after the first.
+const rollingDrain = "drain={delay: 5s, timeout: 2s}"
+
 // restart stops a node in order, and starts it again once it has ended.
 func restart(t *testing.T, n *localcluster.Node, leads bool) {
 	t.Helper()
@@ -47,7 +51,7 @@ func leaderOf(t *testing.T, c *localcluster.Cluster) *localcluster.Node {
 // TestRollingRestart stops and starts all nodes, one after the other, the leader among them, while requestors ask and feeders
 // feed all the time.
 func TestRollingRestart(t *testing.T) {
-	c := startCluster(t, 3, "drain={delay: 1s, timeout: 2s}", "bulk.max_connections=100")
+	c := startCluster(t, 3, rollingDrain, "bulk.max_connections=100")
 	l := startLoad(t, c, 10*time.Minute)
 	for range roundsOf(t, 1) {
 		for _, n := range c.Nodes {

@@ -31,7 +31,7 @@ const (
 // still be listed at the end.
 func TestRollingUpgrade(t *testing.T) {
 	former := formerBinary(t, lastRelease)
-	c := startConfigured(t, localcluster.Config{Binary: former, Dir: t.TempDir(), Nodes: 3, Set: []string{"drain={delay: 1s, timeout: 2s}", "bulk.max_connections=100"}})
+	c := startConfigured(t, localcluster.Config{Binary: former, Dir: t.TempDir(), Nodes: 3, Set: []string{rollingDrain, "bulk.max_connections=100"}})
 	l := startLoad(t, c, 10*time.Minute)
 	leader := leaderOf(t, c)
 	replace := func(n *localcluster.Node, binary string) {
