@@ -13,6 +13,11 @@ import (
 // second. It stays within that second even if the clocks differ a little.
 const halfSecond = 500
 
+// latestEnd returns when the row of an event's lease ends if the lease runs out.
+func latestEnd(e *adminv1.LeaseEvent) int64 {
+	return min(cmp.Or(e.GetExpiresMs(), never)+halfSecond, never)
+}
+
 // maxPlaces is how many rows of the table places a writer caches.
 const maxPlaces = 1 << 16
 
@@ -44,7 +49,7 @@ func (w *writer) recordEnd(e *adminv1.LeaseEvent) {
 		w.markOpenRow(e, never)
 	}
 	w.exec("UPDATE leases SET until_ms = max(from_ms, ?), reason = ? WHERE until_ms IS NULL AND id = (SELECT id FROM leases l "+whereBeganBefore+")",
-		min(now, max(w.lastGapStart, cmp.Or(e.GetExpiresMs(), never)+halfSecond)), e.GetReason(), address, never)
+		min(now, max(w.lastGapStart, latestEnd(e))), e.GetReason(), address, never)
 	if e.GetExpiresMs() == 0 {
 		w.exec("UPDATE gaps SET until_ms = ? WHERE prefix = ? AND source = '' AND until_ms = ?", now, address, never)
 	}
@@ -132,7 +137,7 @@ func (w *writer) dateLease(e *adminv1.LeaseEvent, last *row) int64 {
 		w.addGap("", l.GetAddress(), at, now, "a lease of this address was reported late")
 	case follows, inGap && last.until == never:
 	case !inGap || !w.makeWay(w.loadRow(last.id), s, l, at):
-		until := min(cmp.Or(e.GetExpiresMs(), never)+halfSecond, never) // as the row's end: see recordEnd
+		until := latestEnd(e)
 		w.addGap("", l.GetAddress(), min(last.until, now), until, "the server went back to an old lease of this address")
 	default:
 		last.until = max(last.from, at)

@@ -133,7 +133,7 @@ func (w *writer) recordUnseen(e *adminv1.LeaseEvent) {
 // recordDoubt handles a DOUBT event: it adds a gap for the period in which the user of an address is unknown. If the doubt is settled, it ends the gap.
 func (w *writer) recordDoubt(e *adminv1.LeaseEvent) {
 	const missing = "its lease was missing at the server, and nobody had seen the end"
-	address, from, until := e.GetLease().GetAddress(), e.GetLastTransactionMs(), cmp.Or(e.GetExpiresMs(), never)
+	address, from, until := e.GetLease().GetAddress(), e.GetLastTransactionMs(), latestEnd(e)
 	switch e.GetReason() {
 	case leaseevent.Missing:
 		if s := w.sources[e.GetLease().GetSource()]; s != nil {

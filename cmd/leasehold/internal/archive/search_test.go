@@ -128,6 +128,20 @@ func TestNoAnswerWithoutProof(t *testing.T) {
 	}
 }
 
+// The client may have left long before its lease ran out. So no answer may name it as near the end of its row.
+func TestDoubtLastsAsLongAsItsRow(t *testing.T) {
+	r := newRecorder(t)
+	e := r.at(10, begins, one, "ann")
+	r.runTo(20)
+	e.Kind, e.Reason = adminv1.LeaseEvent_DOUBT, leaseevent.Missing
+	r.send(e)
+	r.runTo(112)
+	e.Kind, e.Reason = ends, "expired"
+	r.send(e)
+	r.runTo(120)
+	r.want(one, answers{112: NotRecorded, 113: NotRecorded, 114: Nobody})
+}
+
 func TestDoubtCostsOneAddress(t *testing.T) {
 	for reason, before := range map[string]string{leaseevent.Missing: "held ann", leaseevent.Conflict: NotRecorded} {
 		r := newRecorder(t)
