@@ -96,7 +96,7 @@ func playSeed(t *testing.T, seed uint64, without ...string) (r simtest.Result) {
 
 func TestFixedSeeds(t *testing.T) {
 	slowtest.Skip(t)
-	seeds := []uint64{1, 2, 3, 4, 5, 6, 8, 9, 10, 11} // seed 7 draws testdata/known/restored-with-future-dates.txt
+	seeds := []uint64{1, 2, 3, 4, 5, 6, 8, 10, 11, 12} // 7 and 9 draw known cases: restored-with-future-dates.txt, moved-as-a-corrected-pair-restarts.txt
 	for _, seed := range seeds[:slowtest.Size(3, len(seeds))] {
 		playSeed(t, seed)
 	}
