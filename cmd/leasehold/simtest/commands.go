@@ -65,7 +65,9 @@ func (w *world) runCommand(name string, args []string) (output []string, err err
 	case name == "ask":
 		return w.showAnswers(nodes), nil
 	case name == "doctor" && len(nodes) == 1:
-		return w.showFindings(nodes[0]), nil
+		return w.showFindings(nodes[0], "critical", "warning"), nil
+	case name == "critical" && len(nodes) == 1:
+		return w.showFindings(nodes[0], "critical"), nil
 	case name == "lead" && len(nodes) == 1:
 		return outcome(w.transferLeadership(nodes[0])), nil
 	case (name == "empty" || name == "remove") && len(nodes) == 1:

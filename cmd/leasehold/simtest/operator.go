@@ -230,14 +230,14 @@ func (w *world) noteRecovery() {
 	}
 }
 
-// showFindings prints the warnings and critical findings of `leasehold doctor`.
-func (w *world) showFindings(n *node) []string {
+// showFindings prints the findings of `leasehold doctor` that have one of the severities.
+func (w *world) showFindings(n *node, severities ...string) []string {
 	var ids []string
 	if err := w.call(n, func(ctx context.Context, conn *grpc.ClientConn) error {
 		overview, err := adminv1.NewMonitorClient(conn).GetOverview(ctx, &adminv1.GetOverviewRequest{})
 		for _, f := range overview.GetFindings() {
 			w.log.Info("finding", "finding", f)
-			if f.GetSeverity() != "note" {
+			if slices.Contains(severities, f.GetSeverity()) {
 				ids = append(ids, f.GetId())
 			}
 		}
