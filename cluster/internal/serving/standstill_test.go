@@ -13,6 +13,7 @@ func TestStandstill(t *testing.T) {
 		"slow disks":                   {func(s uint64) uint64 { return s / 5 }, 0},
 		"nothing is committed":         {func(s uint64) uint64 { return min(s, 40) }, time.Minute},
 		"each leader commits an entry": {func(s uint64) uint64 { return s / 17 }, 100 * time.Second},
+		"just mended":                  {func(s uint64) uint64 { return max(s, 90) }, 90 * time.Second},
 		"mended":                       {func(s uint64) uint64 { return max(s, 70) }, 0},
 	} {
 		var s standstill

@@ -20,6 +20,10 @@ func (w *world) runCommand(name string, args []string) (output []string, err err
 	}
 	onServers := map[string]func(*server){"wipe": (*server).wipe, "lose": (*server).lose, "backup": (*server).backUp, "restore": (*server).restore,
 		"block-file": (*server).blockFile, "edit-file": (*server).editFile, "clean-up": (*server).cleanUp}
+	var except []string
+	if i := slices.Index(args, "except"); name == "doctor" && i >= 0 {
+		args, except = args[:i], args[i+1:]
+	}
 	nodes, errNodes := w.findNodes(args)
 	switch {
 	case onPrograms[name] != nil:
@@ -65,9 +69,7 @@ func (w *world) runCommand(name string, args []string) (output []string, err err
 	case name == "ask":
 		return w.showAnswers(nodes), nil
 	case name == "doctor" && len(nodes) == 1:
-		return w.showFindings(nodes[0], "critical", "warning"), nil
-	case name == "critical" && len(nodes) == 1:
-		return w.showFindings(nodes[0], "critical"), nil
+		return w.showFindings(nodes[0], except), nil
 	case name == "lead" && len(nodes) == 1:
 		return outcome(w.transferLeadership(nodes[0])), nil
 	case (name == "empty" || name == "remove") && len(nodes) == 1:

@@ -230,14 +230,14 @@ func (w *world) noteRecovery() {
 	}
 }
 
-// showFindings prints the findings of `leasehold doctor` that have one of the severities.
-func (w *world) showFindings(n *node, severities ...string) []string {
+// showFindings prints the warnings and critical findings of `leasehold doctor`, but not those with an id in except.
+func (w *world) showFindings(n *node, except []string) []string {
 	var ids []string
 	if err := w.call(n, func(ctx context.Context, conn *grpc.ClientConn) error {
 		overview, err := adminv1.NewMonitorClient(conn).GetOverview(ctx, &adminv1.GetOverviewRequest{})
 		for _, f := range overview.GetFindings() {
 			w.log.Info("finding", "finding", f)
-			if slices.Contains(severities, f.GetSeverity()) {
+			if f.GetSeverity() != "note" && !slices.Contains(except, f.GetId()) {
 				ids = append(ids, f.GetId())
 			}
 		}
